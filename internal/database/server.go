@@ -71,6 +71,15 @@ type Restartable interface {
 	Shutdown(ctx context.Context) error
 }
 
+// Accountable is a Server that reports its kills to [ServerOptions.OnKill]. A driver does not know
+// the role of its host, so it gets the reasons of the rules.
+type Accountable interface {
+	// KillBecause replaces Kill.
+	KillBecause(why string) error
+	// HaltAfter replaces HaltReplication after a fault has ended the time as primary.
+	HaltAfter(ctx context.Context, primaryFault string) (PositionReport, error)
+}
+
 // Supervised is a Server that systemd can run.
 type Supervised interface {
 	// SystemdUnit returns the unit of a server that a poll has found running, or "" if it has none.

@@ -23,7 +23,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Pos
 		return r, fmt.Errorf("copy the data of %v: %w", from.Host, err)
 	}
 	s.copier.forgetData() // a worker has its own memory
-	r, err = s.replica.halt(ctx)
+	r, err = s.replica.halt(ctx, "")
 	if err != nil {
 		return r, fmt.Errorf("%w: %w", database.ErrCopyDoesNotStart, err)
 	}
@@ -124,7 +124,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 	if err := errors.Join(cp.binlog.pair(), cp.dir.ForgetCopy(), cp.identity.persist(from.SystemID)); err != nil {
 		return err
 	}
-	_, err = cp.replica.halt(ctx)
+	_, err = cp.replica.halt(ctx, "")
 	return err
 }
 

@@ -38,7 +38,7 @@ func (cp *copier) copyMariaDB(ctx context.Context, from database.Source) error {
 	if err != nil {
 		return err
 	}
-	c, err := cp.replica.connectReadOnly(ctx)
+	c, err := cp.replica.connectReadOnly(ctx, "")
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func (cp *copier) copyMySQL(ctx context.Context, from database.Source) error {
 	if err := cp.initialize(ctx); err != nil {
 		return fmt.Errorf("create an empty server: %w", err)
 	}
-	c, err := cp.replica.connectReadOnly(ctx)
+	c, err := cp.replica.connectReadOnly(ctx, "")
 	if err != nil && ctx.Err() == nil {
 		cp.opts.Log.Warn("database: the empty server is started without the settings that it does not know",
 			"alias", cp.opts.Alias, "error", err)

@@ -133,7 +133,7 @@ func (s *Server) Repair(
 	if isOlderCopy(err) && s.identity.systemID() == from.SystemID {
 		return r, "", s.preflight.needsCopy(ctx, from, problem.FaultsIn(err))
 	}
-	c, err := s.replica.connectReadOnly(ctx)
+	c, err := s.replica.connectReadOnly(ctx, "")
 	if err != nil {
 		return r, "", err
 	}

@@ -11,8 +11,9 @@ func TestKillsAreTold(t *testing.T) {
 	s, _ := newAlone(t, nil)
 	var told []string
 	s.OnKill = func(why string) { told = append(told, why) }
-	_, err := s.replica.reuseOrKill(t.Context(), s.process.runID()) // it accepts writes
-	if err := errors.Join(err, s.Kill()); err != nil || !slices.Equal(told, []string{"it accepted writes, and this host is not the primary"}) {
-		t.Errorf("got %q, %v; want one kill", told, err)
+	_, err := s.HaltAfter(t.Context(), "it is ill") // it accepts writes
+	want := []string{"this host gave up the role of primary: it is ill. Then it had to become a replica, and still accepted writes", "the lease has ended"}
+	if err := errors.Join(err, s.KillBecause("the lease has ended"), s.KillBecause("none runs")); err != nil || !slices.Equal(told, want) {
+		t.Errorf("got %q, %v; want %q", told, err, want)
 	}
 }

@@ -39,9 +39,10 @@ type replica struct {
 	forgottenRun string
 }
 
-// halt makes the server a replica without a source, and returns its position.
-func (rp *replica) halt(ctx context.Context) (database.PositionReport, error) {
-	c, err := rp.connectReadOnly(ctx)
+// halt makes the server a replica without a source, and returns its position. primaryFault is why
+// this host has just stopped being the primary, or "".
+func (rp *replica) halt(ctx context.Context, primaryFault string) (database.PositionReport, error) {
+	c, err := rp.connectReadOnly(ctx, primaryFault)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
@@ -58,9 +59,9 @@ func (rp *replica) halt(ctx context.Context) (database.PositionReport, error) {
 
 // connectReadOnly returns an exclusive connection to the server, which is then read-only. It
 // restarts the server if necessary.
-func (rp *replica) connectReadOnly(ctx context.Context) (*session, error) {
+func (rp *replica) connectReadOnly(ctx context.Context, primaryFault string) (*session, error) {
 	if run := rp.process.runID(); run != "" {
-		c, err := rp.reuseOrKill(ctx, run)
+		c, err := rp.reuseOrKill(ctx, run, primaryFault)
 		if c != nil || err != nil {
 			return c, err
 		}
@@ -72,14 +73,20 @@ func (rp *replica) connectReadOnly(ctx context.Context) (*session, error) {
 // caller has to wait for a start. It kills a server that hangs, is writable, or has commits that
 // wait for a replica, because these would be confirmed. It also kills a server that runs without
 // its binary log: the next start restores the log.
-func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error) {
+func (rp *replica) reuseOrKill(ctx context.Context, run, primaryFault string) (*session, error) {
+	kill := func(seen string) error {
+		if primaryFault != "" {
+			seen = "this host gave up the role of primary: " + primaryFault + ". Then " + seen
+		}
+		return rp.process.killBecause(seen)
+	}
 	c, err := rp.connector.connectExclusive(ctx)
 	if err != nil {
 		if ctx.Err() != nil || isRefused(err) {
 			return nil, err
 		}
 		if errors.Is(err, context.DeadlineExceeded) { // it hangs; a server in crash recovery refuses at once
-			return nil, rp.process.killBecause("it did not answer a login in time")
+			return nil, kill("it did not answer a login in time")
 		}
 		return nil, nil
 	}
@@ -90,7 +97,7 @@ func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error
 	case err != nil:
 		why = "the query for its read-only state failed: " + err.Error()
 	case writable:
-		why = "it accepted writes, and this host is not the primary"
+		why = "it had to become a replica, and still accepted writes"
 	case waiting:
 		why = "commits waited for a replica, and must not be confirmed"
 	default:
@@ -107,11 +114,8 @@ func (rp *replica) reuseOrKill(ctx context.Context, run string) (*session, error
 		why = "it has to start again with the binary log of its data"
 	}
 	c.close()
-	return nil, rp.process.killBecause(why)
+	return nil, kill(why)
 }
-
-// mustNotWrite is what all kills have in common that the rules order.
-const mustNotWrite = "nothing else made sure that it confirms no more writes"
 
 // startReadOnly starts the server unless it runs, and returns a connection once the server proves
 // read-only and has its binary log.

@@ -64,8 +64,9 @@ type Server struct {
 }
 
 var (
-	_ database.Server     = (*Server)(nil)
-	_ database.Admittable = (*Server)(nil)
+	_ database.Server      = (*Server)(nil)
+	_ database.Admittable  = (*Server)(nil)
+	_ database.Accountable = (*Server)(nil)
 )
 
 // tasks owns the goroutines that continue after a call has returned.
@@ -91,7 +92,12 @@ func (s *Server) Reconcile(ctx context.Context) { s.reconciler.reconcile(ctx) }
 
 // HaltReplication makes the server a replica that has no source and has applied all that it received.
 func (s *Server) HaltReplication(ctx context.Context) (database.PositionReport, error) {
-	r, err := s.replica.halt(ctx)
+	return s.HaltAfter(ctx, "")
+}
+
+// HaltAfter is part of [database.Accountable].
+func (s *Server) HaltAfter(ctx context.Context, primaryFault string) (database.PositionReport, error) {
+	r, err := s.replica.halt(ctx, primaryFault)
 	return r, fault.DiagnoseWrite(err)
 }
 
@@ -99,7 +105,10 @@ func (s *Server) HaltReplication(ctx context.Context) (database.PositionReport, 
 func (s *Server) TestCommit(ctx context.Context) error { return s.promotions.testCommit(ctx) }
 
 // Kill ends the server at once. A clean shutdown would confirm commits that still wait for a replica.
-func (s *Server) Kill() error { return s.process.killBecause(mustNotWrite) }
+func (s *Server) Kill() error { return s.process.kill() }
+
+// KillBecause is part of [database.Accountable].
+func (s *Server) KillBecause(why string) error { return s.process.killBecause(why) }
 
 // Wait returns when the server has exited, or ctx is done.
 func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process.find) }

@@ -39,8 +39,8 @@ type (
 	QueryReplica struct{ Host netip.Addr }
 	// AnnouncePrimary notifies the other hosts that there is a new primary.
 	AnnouncePrimary struct{}
-	// Kill ends the server at once.
-	Kill struct{}
+	// Kill ends the server at once. Why is for operators.
+	Kill struct{ Why string }
 	// Demote replaces Kill for a volatile server, which is [database.Demotable]. It ends with Demoted.
 	Demote struct{}
 	// Reconcile brings what the daemon owns in the server up to date.
@@ -103,7 +103,10 @@ type (
 type (
 	// HaltReplication makes the server a replica that follows nobody, starts it if necessary, and waits until
 	// it has applied everything.
-	HaltReplication struct{ TaskID uint64 }
+	HaltReplication struct {
+		TaskID       uint64
+		PrimaryFault string // for operators, see [ProcessState.PrimaryFault]
+	}
 	// Fetch makes the server follow another replica up to that replica's position, and halts it.
 	Fetch struct {
 		TaskID uint64

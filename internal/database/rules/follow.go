@@ -36,13 +36,13 @@ func (s *step) checkReplication() {
 		s.readTopology()
 	case s.mayHang(), server.Loading: // a poll shows when that is over
 	case server.Writable && s.isSuperseded(): // an old primary has returned
-		s.endWrites()
+		s.endWrites(writesUnwanted)
 		s.assumeServerDown()
 	case s.Recovery.RebuildOrdered, !s.hasData(), !s.hasOurData(), s.neverJoined():
 		s.readTopology()
 	case server.Writable && s.now.Sub(s.Process.GraceSince) < graceTime: // it may get the lease again
 	case server.Writable:
-		s.endWrites()
+		s.endWrites(writesUnwanted)
 		s.haltReplication()
 	case !server.Up, server.RestartReason != "" && server.Streaming:
 		s.haltReplication()

@@ -59,7 +59,7 @@ func (s *step) sendPosition(request uint64, report database.PositionReport) {
 // (rule 2, stay halted).
 func (s *step) haltReplication() {
 	s.noteUndonePromotion()
-	s.emit(HaltReplication{TaskID: s.startTask(HaltingReplication)})
+	s.emit(HaltReplication{TaskID: s.startTask(HaltingReplication), PrimaryFault: s.Process.PrimaryFault})
 }
 
 // halted handles the result of a task that leaves the server halted.
@@ -96,6 +96,7 @@ func (s *step) haltFailed(err error) {
 func (s *step) applyHaltReport(report database.PositionReport) {
 	s.Data.ReplicationHalted = true
 	s.Data.HaltedAt = report
+	s.Process.PrimaryFault = ""
 	s.Data.History = report.History
 	s.Polls.backlog = backlog{}
 

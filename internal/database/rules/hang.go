@@ -59,6 +59,6 @@ func (s *step) successorQueried(ev TaskDone) {
 	isGivenUp := s.Recovery.RebuildOrdered && !s.mustKeepData(s.AsReplica.Topology)
 	if isGivenUp || !s.wouldLoseCommits(ev.Source.History) {
 		s.Polls.Hangs = 0
-		s.kill()
+		s.kill("it hung, and another host is the primary")
 	}
 }

@@ -64,6 +64,7 @@ func (s *step) lead() {
 		s.stop()
 	case !s.isIdle() || !s.isRetryDue():
 	case failure != nil:
+		s.Process.PrimaryFault = failure.Error()
 		s.assumeServerDown()
 		s.becomeReplica(Outcome{Err: failure})
 	default:

@@ -79,6 +79,7 @@ func (s *step) applyStatus(status database.Status) {
 	}
 	if status.Up {
 		s.Data.History = status.History
+		s.Process.PrimaryFault = ""
 		status.Presence = database.PresenceUnknown // a step can assume that it is down, which proves nothing
 	}
 	dataAreBack := before.Empty && !status.Empty // such as when a disk is mounted again

@@ -88,6 +88,9 @@ type ProcessState struct {
 	// PrimaryEndedAt is when a poll last showed that the server had ended as the primary, without an
 	// order of the daemon. It is only for operators.
 	PrimaryEndedAt time.Time
+	// PrimaryFault is why this host has stopped being the primary, until its server answers again.
+	// The halt that follows may have to kill that server.
+	PrimaryFault string
 	// LastGoodPrimary is the latest sign that the server accepted writes as the primary. The next takeover clears it.
 	LastGoodPrimary Sighting
 	// WasReplica reports that a poll has shown the server as a replica, and that this host has neither begun a takeover

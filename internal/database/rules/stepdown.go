@@ -17,6 +17,12 @@ var (
 	errNeverJoined = errors.New("the data of this host were not copied from this database")
 )
 
+// Why a server is killed.
+const (
+	stopFailed     = "its planned stop failed: "
+	writesUnwanted = "it accepted writes, and this host is not the primary"
+)
+
 // leave handles the order to give up the role of primary.
 func (s *step) leave(ev Leave) {
 	s.Lease.CallerWaits = true
@@ -66,18 +72,18 @@ func (s *step) stopped(err error) {
 	s.becomeReplica(outcome)
 	switch {
 	case errors.Is(err, database.ErrDisobeys):
-		s.kill()
+		s.kill(stopFailed + err.Error())
 	case err != nil:
-		s.endWrites()
+		s.endWrites(stopFailed + err.Error())
 	}
 }
 
 // endWrites makes the server refuse writes at once, unless an operator works on it. No promise
 // depends on that. A volatile server keeps running, because its memory can be the last copy.
-func (s *step) endWrites() {
+func (s *step) endWrites(why string) {
 	switch {
 	case !s.Server.Volatile:
-		s.kill()
+		s.kill(why)
 	case !s.env.Paused:
 		s.emit(Demote{})
 	}
@@ -86,14 +92,14 @@ func (s *step) endWrites() {
 // demoted kills a server that goes on serving clients without the lease.
 func (s *step) demoted(err error) {
 	if errors.Is(err, database.ErrDisobeys) {
-		s.kill()
+		s.kill("it could not be demoted: " + err.Error())
 	}
 }
 
 // kill ends the server, unless an operator works on it.
-func (s *step) kill() {
+func (s *step) kill(why string) {
 	if !s.env.Paused {
-		s.emit(Kill{})
+		s.emit(Kill{Why: why})
 	}
 }
 
@@ -109,10 +115,21 @@ func (s *step) stepDown(outcome Outcome) {
 	isPrimary := s.Phase == Primary || s.Phase == Leaving
 	mayAcceptWrites := isPrimary || s.Server.Writable || s.Task.Kind == Promoting
 	if mayAcceptWrites && s.hasOurData() && !s.env.Paused {
-		s.endWrites()
+		s.endWrites(s.stepDownReason(outcome.Err))
 		s.assumeServerDown()
 	}
 	s.becomeReplica(outcome)
+}
+
+// stepDownReason returns why a step down ends the server. err is nil if the duty has ordered it.
+func (s *step) stepDownReason(err error) string {
+	switch {
+	case err != nil:
+		return err.Error()
+	case s.Phase == Replica, s.Phase == NeedsOperator:
+		return writesUnwanted
+	}
+	return "this host had to release the service at once"
 }
 
 // abortTakeover steps down, and lets another host try first.

@@ -31,7 +31,7 @@ func (s *step) take(ev Take) {
 	case s.Phase == TakingOver && ev.Token == s.Lease.Token:
 		return // this takeover is under way
 	case s.Task.Kind == Promoting: // the promotion could take effect after the next HaltReplication
-		s.endWrites()
+		s.endWrites("a new takeover began during its promotion")
 		s.assumeServerDown()
 	}
 	if s.predatesReplacement(ev.Topology) { // it is as good as lost
@@ -323,7 +323,7 @@ func (s *step) writeFailed(t Topology, err error) {
 // promoted handles the result of Promote.
 func (s *step) promoted(err error) {
 	if err != nil {
-		s.endWrites()
+		s.endWrites("its promotion failed: " + err.Error())
 		s.assumeServerDown()
 		s.becomeReplica(Outcome{Err: fmt.Errorf("the server was not promoted: %w", err), Yield: true})
 		return

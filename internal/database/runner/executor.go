@@ -104,7 +104,7 @@ func (e *executor) carryOut(effects []rules.Effect) {
 				e.OnWarning(x.Why)
 			}
 		case rules.Kill:
-			e.endWrites(func() { e.reportKill(e.Server.Kill()) })
+			e.endWrites(func() { e.reportKill(e.kill(x.Why)) })
 		case rules.Demote:
 			e.endWrites(e.demote)
 		case rules.Reconcile:
@@ -145,7 +145,9 @@ func (e *executor) startServerTask(effect rules.Effect) {
 	server := e.Server
 	switch x := effect.(type) {
 	case rules.HaltReplication:
-		e.change(x.TaskID, callTimeout, server.HaltReplication)
+		e.change(x.TaskID, callTimeout, func(ctx context.Context) (database.PositionReport, error) {
+			return e.halt(ctx, x.PrimaryFault)
+		})
 	case rules.Fetch:
 		e.change(x.TaskID, callTimeout, func(ctx context.Context) (database.PositionReport, error) {
 			return server.Fetch(ctx, x.Own, x.From)
@@ -253,6 +255,22 @@ func (e *executor) stop(ctx context.Context) error {
 		e.Log.Warn("database: the planned stop has failed, so writes are ended by force", "alias", e.Name, "error", err)
 	}
 	return err
+}
+
+// kill ends the server at once.
+func (e *executor) kill(why string) error {
+	if server, ok := e.Server.(database.Accountable); ok {
+		return server.KillBecause(why)
+	}
+	return e.Server.Kill()
+}
+
+// halt halts the server, which a driver may have to kill for that.
+func (e *executor) halt(ctx context.Context, primaryFault string) (database.PositionReport, error) {
+	if server, ok := e.Server.(database.Accountable); ok && primaryFault != "" {
+		return server.HaltAfter(ctx, primaryFault)
+	}
+	return e.Server.HaltReplication(ctx)
 }
 
 // demote leaves a server that hangs or disobeys to the rules. They can do nothing about other errors.
