@@ -42,6 +42,7 @@ func assembleBase(s *Server) {
 	s.acks = &ackRecord{opts: &s.Options, dir: s.dir, bootID: readBootID()}
 	s.identity = &identity{opts: &s.Options, dir: s.dir}
 	s.binlog = &binlog{
+		unlogged: &unloggedWrites{opts: &s.Options, dir: s.dir},
 		opts:     &s.Options,
 		dir:      s.dir,
 		install:  s.install,
@@ -126,6 +127,7 @@ func assembleReplication(s *Server) {
 // assembleMonitoring creates the parts that poll and reconcile.
 func assembleMonitoring(s *Server) {
 	s.readiness = &readiness{
+		unlogged:  s.binlog.unlogged,
 		opts:      &s.Options,
 		install:   s.install,
 		connector: s.connector,

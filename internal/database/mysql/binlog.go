@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/lib/textfile"
 )
@@ -16,12 +17,13 @@ import (
 // binlog keeps the names of the server's logs, and verifies that the binary log belongs to the
 // data. With another binary log, a server no longer knows its position. With another relay log, it
 // cannot apply what it has acknowledged. Without a name in the option file, both names depend on
-// the rest of the configuration, and often on the host name. All state is in files.
+// the rest of the configuration, and often on the host name.
 type binlog struct {
 	opts     *Options
 	dir      *datadir.Dir
 	install  *installation
 	identity *identity
+	unlogged *unloggedWrites
 }
 
 // namesFile returns the path of the file with the log names, as option lines. It is in the data
@@ -71,7 +73,7 @@ func (b *binlog) verify(ctx context.Context, c *session) error {
 	}
 	row, err := c.row(ctx, query)
 	if isError(err, noBinaryLog) || err == nil && row[0] == "" {
-		return logOff.With(ofProduct{Product: b.install.productName()}).Err()
+		return b.whyOff(ctx, c).Err()
 	} else if err != nil {
 		return err
 	}
@@ -85,6 +87,16 @@ func (b *binlog) verify(ctx context.Context, c *session) error {
 		return emptyLog.With(logRebuild{Log: name, Advice: b.opts.RebuildAdvice()}).Err()
 	}
 	return b.checkPresent().Err()
+}
+
+// whyOff returns the faults of a server that runs without a binary log.
+func (b *binlog) whyOff(ctx context.Context, c *session) problem.Faults {
+	off := logOff.With(ofProduct{Product: b.install.productName()})
+	if writable, err := c.writable(ctx); err != nil || !writable {
+		return off
+	}
+	b.unlogged.note()
+	return append(off, b.unlogged.fault()...)
 }
 
 // newestLog returns the most recently written binary log in dirs, or "". Earlier releases recorded

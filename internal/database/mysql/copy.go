@@ -145,6 +145,7 @@ func (cp *copier) forgetData() {
 	cp.accounts.forgetBase()
 	cp.received.forget()
 	cp.filters.unsaved.Store(nil)
+	cp.binlog.unlogged.forget()
 }
 
 // assignCopyID records that the running server has a new copy, before its binary log is replaced.

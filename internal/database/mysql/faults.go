@@ -144,6 +144,11 @@ var (
 		Reason: "{product} runs without its binary log, so nobody knows how far its data go",
 		Remedy: "Look into the log of {product} for why it cannot write one.",
 	})
+	unlogged = problem.DefineFault[rebuildAdvice](problem.FaultRow{
+		Code: "mysql-unlogged-writes", Title: "the server has accepted writes without its binary log",
+		Reason: "it has accepted writes without a binary log, so confirmed writes may be missing on all other hosts",
+		Remedy: "Save what you need from it. Then, when another host is the primary, {advice}",
+	})
 	otherLog = problem.DefineFault[logName](problem.FaultRow{
 		Code: "mysql-other-binlog", Title: "the server runs with a binary log that does not belong to its data",
 		Reason: "{product} runs with the binary log {log}, and {file} names the log of its data",
@@ -342,10 +347,11 @@ type (
 		Address netip.Addr
 	}
 
-	logName    struct{ Product, Log, File string }
-	logRebuild struct{ Log, Advice string }
-	lostLog    struct{ Log, Mount, Advice, File string }
-	logDir     struct {
+	logName       struct{ Product, Log, File string }
+	logRebuild    struct{ Log, Advice string }
+	rebuildAdvice struct{ Advice string }
+	lostLog       struct{ Log, Mount, Advice, File string }
+	logDir        struct {
 		Product, Directory, User string
 		Error                    error
 	}

@@ -138,7 +138,7 @@ func (p *poller) addReadiness(st *database.Status) {
 		return
 	}
 	checked := p.proof.Result(&p.tasks.group, p.readiness.check)
-	st.Unready = problem.FirstOf(st.Unready, checked)
+	st.Unready = problem.FirstOf(st.Unready, checked, p.binlog.unlogged.fault())
 	if st.Filtered {
 		st.Unready = p.filters.missingRows()
 	}

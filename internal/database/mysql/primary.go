@@ -52,6 +52,7 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.SyncGr
 		return err
 	}
 	s.filters.removeMarker()
+	s.binlog.unlogged.forget()
 	return nil
 }
 

@@ -20,6 +20,7 @@ type readiness struct {
 	install   *installation
 	connector *connector
 	filters   *filters
+	unlogged  *unloggedWrites
 }
 
 // check returns what would make a takeover by this replica fail.
@@ -158,7 +159,11 @@ func (rd *readiness) uuidFault(evidence string) problem.Faults {
 // replicationFault returns why a replica makes no progress, or nil.
 func (rd *readiness) replicationFault(r replicaStatus) problem.Faults {
 	if r["Last_SQL_Error"] != "" {
-		return cannotApply(r, rd.opts.RebuildAdvice())
+		faults := cannotApply(r, rd.opts.RebuildAdvice())
+		if applyFails.In(faults) { // that fault only guesses why the data differ
+			return problem.FirstOf(rd.unlogged.fault(), faults)
+		}
+		return faults
 	}
 	// This error is about the connection and the log files: it contains no statements.
 	text := strings.TrimSuffix(r["Last_IO_Error"], ".")

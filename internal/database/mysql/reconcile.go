@@ -36,6 +36,9 @@ type reconciler struct {
 func (rc *reconciler) reconcile(ctx context.Context) {
 	rc.poller.withLastPoll(func(c *session, st database.Status) {
 		rc.poller.recordDisk()
+		if !st.Empty {
+			rc.binlog.unlogged.persist()
+		}
 		if c == nil || !st.Up || !rc.identity.isAdopted() {
 			return
 		}
