@@ -26,12 +26,14 @@ var (
 		TryMove: true,
 	})
 	ProgramFails = Unreached.If("the client-check is a program", Row{
-		Title:  "the client-check of {alias} fails at {host}",
-		Remedy: readProgram + "at the firewall of {host}, and for another machine with that address. A client-check causes no failover.",
+		Title:   "the client-check of {alias} fails at {host}",
+		Remedy:  readProgram + "at the firewall of {host}, and for another machine with that address. A client-check causes no failover.",
+		TryMove: true,
 	})
 	ProgramPartlyFails = PartlyUnreached.If("the client-check is a program", Row{
-		Title:  "the client-check of {alias} fails from {peers}",
-		Remedy: readProgram + "and at the firewalls and routes between {peers} and {host}.",
+		Title:   "the client-check of {alias} fails from {peers}",
+		Remedy:  readProgram + "and at the firewalls and routes between {peers} and {host}.",
+		TryMove: true,
 	})
 	// FailsAtTimes leaves the state alone, as Intermittent does: it outlasts the fault.
 	FailsAtTimes = Define[Tests](Row{

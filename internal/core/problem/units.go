@@ -44,6 +44,7 @@ var (
 		Remedy: "Wait for its start. If that fails and a standby is ready, the service moves. " + seeUnit,
 	})
 	UnitBusy = UnitDown.If("systemd starts or stops the unit", Row{
+		Title:   "the unit {unit} of {alias} is not active on {host}", // its process may run
 		Remedy:  "There is no automatic failover while systemd starts or stops it. Repair what that waits for: a command of the unit, or a job that systemctl list-jobs shows. " + seeUnit,
 		TryMove: true,
 	})

@@ -43,6 +43,8 @@ type Incident struct {
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
 	Reasons []Reason `json:"reasons"`
 	Causes  []string `json:"causes"`
+	// Lasting is the index of a later reason that took most of the outage, and longer than the first one; 0: none did.
+	Lasting int `json:"lasting,omitempty"`
 	// Again has sentences, too: whether it can happen again, and what to do.
 	Again  []string `json:"again"`
 	Events []Event  `json:"events"` // the oldest first
@@ -169,9 +171,6 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 		s.addHindrances(in, o)
 	}
 	s.addTroubles(in, o, troubles)
-	if in.hasReason(SlowTakeover) && in.Reasons[0].again == ordered { // a failover can be as slow
-		in.Reasons[0].again = ""
-	}
 	if o.lasts() {
 		s.referToPresent(in)
 	}
@@ -338,9 +337,11 @@ func (t *timeline) finish(in *Incident) Incident {
 		in.End = in.to
 	}
 	in.Title, in.Causes, in.Again = terminal.Printable(in.title()), []string{}, append([]string{}, in.Again...)
+	in.Lasting = in.lastingReason(t.now)
+	needsNoOrder := slices.ContainsFunc(in.Reasons, func(r Reason) bool { return !r.isOrder() }) // so a failover can bring it back
 	for _, r := range in.Reasons {
 		in.Causes = append(in.Causes, terminal.Printable(t.long(r)))
-		if r.again != "" && !slices.Contains(in.Again, r.again) {
+		if r.again != "" && !slices.Contains(in.Again, r.again) && !(r.isOrder() && needsNoOrder) {
 			in.Again = append(in.Again, r.again)
 		}
 	}
@@ -351,6 +352,20 @@ func (t *timeline) finish(in *Incident) Incident {
 	in.Events, in.Omitted = append([]Event{}, in.Events[:len(in.Events)-more]...), in.Omitted+more
 	in.Aliases, in.Reasons = append([]string{}, in.Aliases...), append([]Reason{}, in.Reasons...)
 	return *in
+}
+
+// lastingReason returns the value of [Incident.Lasting].
+func (in *Incident) lastingReason(now time.Time) (index int) {
+	if in.Out == 0 || in.Times > 1 {
+		return 0
+	}
+	longest := in.length(now) / 2
+	for i, r := range in.Reasons {
+		if length := r.extent().within(in.span).length(now); length > longest {
+			index, longest = i, length
+		}
+	}
+	return index
 }
 
 // bounded returns the length of an outage in words, with what is not certain about it.

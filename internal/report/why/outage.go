@@ -32,14 +32,18 @@ const moment = time.Second
 func (by service) reasonsUntil(end time.Time) []Reason {
 	first := by.end
 	first.Time = by.to
-	all := []Reason{first}
 	end = earliest(end, by.by.to)
+	if len(by.lapses) > 0 {
+		first.until = earliest(by.lapses[0].to, end)
+	}
+	all := []Reason{first}
 	for i := 1; i < len(by.lapses); i++ {
 		explained, l := by.lapses[i-1].to, by.lapses[i]
 		if earliest(l.to, end).Sub(explained) < moment {
 			continue
 		}
 		why := l.why
+		why.until = earliest(l.to, end)
 		if why.Time = explained; explained.Sub(by.to) < moment {
 			why.Time, all = by.to, nil
 		}

@@ -33,6 +33,8 @@ type Reason struct {
 
 	problem string // the code of the row that Detail has in words
 	again   string // whether it can happen again
+	// until is the end of the lapse in which it kept a host from serving. It is zero for what only began an outage.
+	until time.Time
 	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
 	// the outage, or its check had no result yet.
 	isRecovery bool
@@ -180,6 +182,8 @@ func (t *timeline) short(r Reason) string {
 		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
 	case r.isNeverServed:
 		return "as far as the journals go, no host has served it yet"
+	case r.Code == Unserved && r.problem == string(problem.UnitDown.Code): // a process can serve in any state of its unit
+		return t.fill("the service counted as down on {node}", r, "")
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
@@ -305,3 +309,22 @@ func (r Reason) row() problem.Row {
 
 // isDelay reports whether a reason has a length: something was waited for.
 func (r Reason) isDelay() bool { return r.Seconds > 0 }
+
+// extent returns the time for which a reason is known to have kept clients out. It can be empty.
+func (r Reason) extent() span {
+	if r.isDelay() && r.Code != BothActive {
+		return span{r.Time, r.Time.Add(seconds(r.Seconds))}
+	}
+	return span{r.Time, latest(r.Time, r.until)}
+}
+
+// isOrder reports whether a reason is the command of an operator.
+func (r Reason) isOrder() bool { return words[r.Code].again == ordered }
+
+// harm returns the problem of an [Unserved] in words, or "". The sentence of that code names no cause.
+func (r Reason) harm() string {
+	if r.Code != Unserved {
+		return ""
+	}
+	return withoutStop(r.Detail)
+}

@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -92,11 +93,11 @@ func (p *present) sayVacancy(outages []*outage) {
 	case o == nil, silent != nil && (o.reasons[0].Code == Silence || o.reasons[0].Code == Unknown):
 	case o.reasons[0].Code == Unknown && !o.reasons[0].Node.IsValid(): // no journal has a host that served it
 	case silent != nil:
-		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
+		p.say("As far as this host knows, %s has counted as down since %s: %s.", p.Alias, p.clock(o.from), cmp.Or(o.reasons[0].harm(), p.long(o.reasons[0])))
 	case o.reasons[0].isSampled:
 		p.say("%s was last known to work at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	default:
-		p.say("%s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
+		p.say("%s has counted as down since %s: %s.", p.Alias, p.clock(o.from), cmp.Or(o.reasons[0].harm(), p.long(o.reasons[0])))
 	}
 }
 
@@ -286,12 +287,8 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 		before = "Before that, "
 	}
 	for _, r := range p.outageIncident(o, nil).Reasons {
-		text := p.short(r)
-		if r.Code == Unserved && r.Detail != "" { // its sentence names no cause
-			text = withoutStop(r.Detail)
-		}
 		if !r.isLike(told) && r.Code != Unknown && len(reasons) < 2 {
-			reasons = append(reasons, text)
+			reasons = append(reasons, cmp.Or(r.harm(), p.short(r)))
 		}
 	}
 	text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, bounded(o.length(p.now), false, o.atMost), p.clock(o.to))

@@ -80,7 +80,7 @@ func writeHosts(b *strings.Builder, hosts []About) {
 	}
 }
 
-// writeIncidents writes a line for each incident, with its first cause.
+// writeIncidents writes a line for each incident.
 func writeIncidents(b *strings.Builder, all []Incident, clock func(time.Time) string) {
 	for _, in := range all {
 		fmt.Fprintf(b, "  %s  %s", clock(in.Begin), in.Title)
@@ -88,7 +88,7 @@ func writeIncidents(b *strings.Builder, all []Incident, clock func(time.Time) st
 		case len(in.Causes) > 1 && in.Times > 1: // the others can have had the same cause
 			b.WriteString(": first, " + in.Causes[0])
 		case len(in.Causes) > 0:
-			b.WriteString(": " + in.Causes[0] + furtherCauses(in))
+			b.WriteString(": " + causesInLine(in))
 		}
 		b.WriteString("\n")
 	}
@@ -112,10 +112,15 @@ func writeEvents(b *strings.Builder, events []Event, withAlias bool, clock func(
 	}
 }
 
-// furtherCauses returns the words for the causes of an outage that its line leaves out. The first one alone may not explain its length.
-func furtherCauses(in Incident) string {
-	if in.Out == 0 || len(in.Causes) < 2 {
-		return ""
+// causesInLine returns the first cause of an incident. That alone may not explain the length of an outage,
+// so the one that took most of the time follows, and the number of the others.
+func causesInLine(in Incident) string {
+	text, others := in.Causes[0], len(in.Causes)-1
+	if in.Lasting > 0 && in.Lasting < len(in.Causes) {
+		text, others = withoutStop(text)+"; for most of the time, "+in.Causes[in.Lasting], others-1
 	}
-	return " (and " + count(len(in.Causes)-1, "more cause") + ")"
+	if in.Out == 0 || others == 0 {
+		return text
+	}
+	return text + " (and " + count(others, "more cause") + ")"
 }

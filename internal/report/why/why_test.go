@@ -332,3 +332,22 @@ func (s *script) addReferences() {
 		}
 	}
 }
+
+// TestShortHistoryNamesLastingCause: the line of an outage has what took most of its time, beside what began it.
+func TestShortHistoryNamesLastingCause(t *testing.T) {
+	for name, want := range map[string]string{
+		"moved-to-a-host-that-fails": ": root moved it from db-1 to db-2; for most of the time, db-2 served no clients: the client-check of db fails at db-2: NOSCRIPT\n",
+		"one-fault-outlasts-another": " is down; for most of the time, the health check on web-1 failed: connection refused\n",
+		"lease-without-a-quorum":     "; for most of the time, no failover for ",
+		"database-moved":             ": root moved it from db-1 to db-2\n",
+	} {
+		text, err := os.ReadFile("testdata/past/" + name + ".txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		story, _, _ := strings.Cut(string(text), "\n\n")
+		if got := Review(parse(t, story).past()).Short(); !strings.Contains(got, want) {
+			t.Errorf("%s lacks %q:\n%s", name, want, got)
+		}
+	}
+}

@@ -153,7 +153,7 @@ func TestProgramAsClient(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantWords(t, answer.Text(time.Now()), "If the program reports an error of the service", "!cannot reach")
+		wantWords(t, answer.Text(time.Now()), "If the program reports an error of the service", "To try another host: mrkmctl move", "!cannot reach")
 		return c.Hosts[0]
 	})
 }

@@ -186,7 +186,7 @@ func TestNeverServed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wantWords(t, answer.Text(time.Now()), "active on no host", "!served last", "!not known")
+		wantWords(t, answer.Text(time.Now()), "active on no host", "!counted as down", "!not known")
 		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, time.Now().Add(-time.Hour)).Text(), "no host has served it yet", "!cause is not known")
 	})
 }
