@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -185,7 +186,7 @@ func (s Sight) unroutedHosts() map[netip.Addr][]int {
 	maps.DeleteFunc(all, func(host netip.Addr, lacking []int) bool {
 		return slices.ContainsFunc(s.Hosts, func(other roster.Host) bool {
 			leadsThere := func(i int) bool { return slices.Contains(s.Problems[i].Peers, other.Address) }
-			return other.Address != host && !slices.ContainsFunc(lacking, leadsThere)
+			return other.Address != host && other.Status != catalog.Removed && !slices.ContainsFunc(lacking, leadsThere)
 		})
 	})
 	return all

@@ -181,12 +181,14 @@ func (c *Commands) networkProblems() []problem.Problem {
 	}
 	for m := range v.Members() {
 		life := c.Gossip.Life(m.Owner)
-		if m.Owner == v.Self() || life.Far || time.Since(life.Asked) < unheardAfter || !c.Peers.ServesRequests(m.Owner) {
+		isWatched := !life.Far && time.Since(life.Asked) >= unheardAfter
+		if m.Owner == v.Self() || !isWatched && m.Status != catalog.Dead || !c.Peers.ServesRequests(m.Owner) {
 			continue // its silence means nothing
 		}
 		switch noRoute := c.routeProblem(m); {
 		case noRoute != "":
 			all = append(all, problem.NoRoute.With(problem.PathFault{Peer: m.Owner, Port: port, Detail: noRoute}))
+		case !isWatched:
 		case time.Since(life.Since) < answersWithin: // it is just back, and has not heard this host yet
 		case c.isDeaf(m.Owner) && (m.Status == catalog.Alive || m.Status == catalog.Dead):
 			all = append(all, problem.Deaf.With(problem.PathFault{Peer: m.Owner, Port: port}))
