@@ -92,6 +92,8 @@ func (p *present) sayVacancy(outages []*outage) {
 	switch {
 	case o == nil, silent != nil && (o.reasons[0].Code == Silence || o.reasons[0].Code == Unknown):
 	case o.reasons[0].Code == Unknown && !o.reasons[0].Node.IsValid(): // no journal has a host that served it
+	case o.unsure: // other hosts may have served since
+		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	case silent != nil:
 		p.say("As far as this host knows, %s has counted as down since %s: %s.", p.Alias, p.clock(o.from), cmp.Or(o.reasons[0].harm(), p.long(o.reasons[0])))
 	case o.reasons[0].isSampled:
