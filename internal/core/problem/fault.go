@@ -129,6 +129,15 @@ func FirstOf(lists ...Faults) Faults {
 // Any reports whether there is a fault.
 func (all Faults) Any() bool { return len(all) > 0 }
 
+// Reasons returns what is wrong, without the remedies.
+func (all Faults) Reasons() string {
+	var reasons []string
+	for _, f := range all {
+		reasons = append(reasons, f.Reason)
+	}
+	return strings.Join(reasons, "; ")
+}
+
 // Codes returns the codes of the faults, each once.
 func (all Faults) Codes() (codes []Code) {
 	for _, f := range all {

@@ -92,10 +92,9 @@ func (b *binlog) verify(ctx context.Context, c *session) error {
 // whyOff returns the faults of a server that runs without a binary log.
 func (b *binlog) whyOff(ctx context.Context, c *session) problem.Faults {
 	off := logOff.With(ofProduct{Product: b.install.productName()})
-	if writable, err := c.writable(ctx); err != nil || !writable {
-		return off
+	if writable, err := c.writable(ctx); err == nil && writable {
+		b.unlogged.note()
 	}
-	b.unlogged.note()
 	return append(off, b.unlogged.fault()...)
 }
 

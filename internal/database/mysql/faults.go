@@ -145,8 +145,8 @@ var (
 		Remedy: "Look into the log of {product} for why it cannot write one.",
 	})
 	unlogged = problem.DefineFault[rebuildAdvice](problem.FaultRow{
-		Code: "mysql-unlogged-writes", Title: "the server has accepted writes without its binary log",
-		Reason: "it has accepted writes without a binary log, so confirmed writes may be missing on all other hosts",
+		Code: "mysql-unlogged-writes", Title: "the server was writable without its binary log",
+		Reason: "it was writable without a binary log, so writes that it has confirmed then are missing on all other hosts",
 		Remedy: "Save what you need from it. Then, when another host is the primary, {advice}",
 	})
 	otherLog = problem.DefineFault[logName](problem.FaultRow{

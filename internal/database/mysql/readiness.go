@@ -159,11 +159,7 @@ func (rd *readiness) uuidFault(evidence string) problem.Faults {
 // replicationFault returns why a replica makes no progress, or nil.
 func (rd *readiness) replicationFault(r replicaStatus) problem.Faults {
 	if r["Last_SQL_Error"] != "" {
-		faults := cannotApply(r, rd.opts.RebuildAdvice())
-		if applyFails.In(faults) { // that fault only guesses why the data differ
-			return problem.FirstOf(rd.unlogged.fault(), faults)
-		}
-		return faults
+		return append(rd.unlogged.fault(), cannotApply(r, rd.opts.RebuildAdvice())...) // such writes can be why the data differ
 	}
 	// This error is about the connection and the log files: it contains no statements.
 	text := strings.TrimSuffix(r["Last_IO_Error"], ".")

@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/database/datadir"
 )
 
-// unloggedWrites remembers that the server has accepted writes without its binary log. These have no
+// unloggedWrites remembers that the server was writable without its binary log. Such writes have no
 // GTID, so no later comparison finds them. It only warns: nobody knows whether a client has written,
 // and the data can be the best that are left.
 type unloggedWrites struct {

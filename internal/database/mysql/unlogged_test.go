@@ -47,7 +47,7 @@ func TestUnloggedWrites(t *testing.T) {
 	}
 	expect("as a replica", true)
 	duplicate := replicaStatus{"Last_SQL_Errno": "1062", "Last_SQL_Error": "Duplicate entry"}
-	if got := s.readiness.replicationFault(duplicate); !unlogged.In(got) || applyFails.In(got) {
+	if got := s.readiness.replicationFault(duplicate); !unlogged.In(got) || !applyFails.In(got) {
 		t.Errorf("a duplicate key is explained with: %v", got)
 	}
 	s.copier.forgetData()

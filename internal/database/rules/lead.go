@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/fault"
 )
@@ -64,7 +65,7 @@ func (s *step) lead() {
 		s.stop()
 	case !s.isIdle() || !s.isRetryDue():
 	case failure != nil:
-		s.Process.PrimaryFault = failure.Error()
+		s.Process.PrimaryFault = cmp.Or(problem.FaultsIn(failure).Reasons(), failure.Error())
 		s.assumeServerDown()
 		s.becomeReplica(Outcome{Err: failure})
 	default:

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/database"
 	"murakumo/internal/database/rules"
 )
 
@@ -40,6 +41,37 @@ func TestTopologiesAreStoredInOrder(t *testing.T) {
 		e.running.Wait()
 		if !slices.Equal(store.stored, []uint64{1, 2}) {
 			t.Errorf("the timelines were stored in the order %v", store.stored)
+		}
+	})
+}
+
+// accountable is a server that notes the reasons which it gets.
+type accountable struct {
+	database.Server
+	reasons []string
+}
+
+func (s *accountable) KillBecause(why string) error {
+	s.reasons = append(s.reasons, why)
+	return nil
+}
+
+func (s *accountable) HaltAfter(_ context.Context, primaryFault string) (database.PositionReport, error) {
+	s.reasons = append(s.reasons, primaryFault)
+	return database.PositionReport{}, nil
+}
+
+// Only a kill with its reason reaches the journal.
+func TestServerGetsTheReasons(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := new(accountable)
+		e := &executor{Runner: NewRunner(RunnerOptions{Server: server}), ctx: t.Context()}
+		for _, effect := range []rules.Effect{rules.Kill{Why: "it hung"}, rules.HaltReplication{TaskID: 1, PrimaryFault: "no log"}} {
+			e.carryOut([]rules.Effect{effect})
+			synctest.Wait()
+		}
+		if !slices.Equal(server.reasons, []string{"it hung", "no log"}) {
+			t.Errorf("it has got %q", server.reasons)
 		}
 	})
 }
