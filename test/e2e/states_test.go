@@ -86,6 +86,7 @@ proxy:
 	// No check tells whether the clients of a slow backend were served.
 	isSlow.Store(true)
 	wait(t, "the remedy has the limit", settle, prints("clients wait longer than 1s, raise check-timeout", "status"))
+	wait(t, "the headline has a lower bound", settle, prints("DOWN for at least", "status"))
 	isSlow.Store(false)
 	wait(t, "the length is an estimate", settle, prints(" for about ", "why", "web", "--since", "5m"))
 }

@@ -251,6 +251,9 @@ var (
 	BackendRecovers = BackendOut.If("its check has just passed again", Row{
 		Remedy: "Wait for its next check: if that passes, the backend is healthy again. If it fails, repair the backend." + seeProxies,
 	})
+	BackendAccepts = BackendOut.If("it has just accepted a connection again", Row{
+		Remedy: "Wait for two checks: if they pass, the backend is healthy again." + seeProxies,
+	})
 	BackendUnresolved = Define[Backend](Row{
 		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 5 * time.Second,
 		OtherSeverity: "warning while its last addresses work",

@@ -134,7 +134,7 @@ func (s *States) Update(look Look) []Entry {
 			// The first look finds all well with what the daemon is still trying for the first time.
 			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
 			c.orEarlier = c.orEarlier || s.mayBeOlder(c, before)
-			if c.orEarlier && (checkFailed || c.code == problem.CheckFails.Code) {
+			if c.orEarlier && (checkFailed || c.code == problem.CheckFails.Code || c.cause.BeginsEarly) {
 				c.since = look.Time // the last good check is no lower bound: clients can have been served after it
 			}
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
@@ -221,7 +221,7 @@ func (s *States) noteTakeover(subject availability.Subject, look Look) {
 // mayBeOlder reports whether clients may have had a new state before this host knew of it. That is so if its problem
 // is noticed late, or if an outage follows a degraded time, or a takeover that may have helped nobody.
 func (s *States) mayBeOlder(c change, before noted) bool {
-	if c.cause.NoticedLate && !c.cause.EndsLate && !c.cause.BeginsEarly {
+	if c.cause.NoticedLate && !c.cause.EndsLate {
 		return true
 	}
 	tookOver, known := s.tookOver[c.Subject]

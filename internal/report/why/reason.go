@@ -33,6 +33,8 @@ type Reason struct {
 
 	problem string // the code of the row that Detail has in words
 	again   string // whether it can happen again
+	// beginsEarly reports that clients may have been served for some seconds after Time.
+	beginsEarly bool
 	// until is the end of the lapse in which it kept a host from serving. It is zero for what only began an outage.
 	until time.Time
 	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
@@ -184,6 +186,8 @@ func (t *timeline) short(r Reason) string {
 		return "as far as the journals go, no host has served it yet"
 	case r.Code == Unserved && r.problem == string(problem.UnitDown.Code): // a process can serve in any state of its unit
 		return t.fill("the service counted as down on {node}", r, "")
+	case r.Code == Unserved && r.beginsEarly:
+		return t.fill("it counted as down on {node}", r, "")
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))

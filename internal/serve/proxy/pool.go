@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -102,6 +103,14 @@ const (
 var errUntried = errors.New("this address is new, and has not answered yet")
 
 var errRecovering = errors.New("it has passed its check again, and waits for the next check")
+
+var errAcceptsAgain = errors.New("it accepts connections again, and waits for its checks")
+
+// isUnconnected reports whether a check has failed because it got no connection.
+func isUnconnected(err error) bool {
+	failed, ok := errors.AsType[*net.OpError](err)
+	return ok && failed.Op == "dial" || errors.Is(err, syscall.ECONNREFUSED)
+}
 
 // SetAlgorithm changes how the pool chooses.
 func (p *Pool) SetAlgorithm(a config.ProxyAlgorithm) {
@@ -291,8 +300,11 @@ func (p *Pool) Succeeded(b *Backend, began time.Time) (changed bool) {
 		b.proven = b.proven || first
 		p.arrange()
 	}
-	if !b.unhealthy {
+	switch {
+	case !b.unhealthy:
 		b.why = nil
+	case changed && isUnconnected(b.why): // that result of its check is out of date
+		b.why = errAcceptsAgain
 	}
 	return changed
 }

@@ -296,3 +296,19 @@ func replyingServer(t *testing.T, replies []string) netip.AddrPort {
 	}()
 	return netip.MustParseAddrPort(listener.Addr().String())
 }
+
+// TestBackendAcceptsAgain: nobody is told to start a backend that has come back between two checks.
+func TestBackendAcceptsAgain(t *testing.T) {
+	for failure, want := range map[error]string{syscall.ECONNREFUSED: "Wait for two checks", errors.New("status 503"): "Repair the backend"} {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1))
+		b, now := s.pool.Backends()[0], time.Now()
+		s.pool.Failed(b, now, now, syscall.ECONNREFUSED)
+		s.pool.SetHealth(b, failure)
+		s.pool.Succeeded(b, now)
+		if got := s.problems()[0].Words("a", ""); !strings.HasPrefix(got.Remedy, want) {
+			t.Errorf("%s: the remedy is %q", got.Reason, got.Remedy)
+		}
+	}
+}

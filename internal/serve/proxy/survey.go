@@ -68,7 +68,7 @@ const (
 	withoutWeight absenceCause = iota // it is out on purpose, and may be stopped
 	failsChecks                       // or connections
 	doesNotResolve
-	recovers // it has passed one check
+	recovers // it has passed one check, or accepts connections again
 )
 
 // addBackend adds a backend that has an address. lookup is why its name no longer resolves, or "".
@@ -90,6 +90,13 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 			absence{
 				cause: recovers, isBackup: state.Backup,
 				repair: fmt.Sprintf("Wait for the next check of the backend %v: if it passes, the backend is healthy again. If it fails, repair the backend.", b.Addr),
+			})
+	case state.failure == errAcceptsAgain:
+		v.addFault(problem.BackendAccepts,
+			problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.Why, Since: state.FailingSince},
+			absence{
+				cause: recovers, isBackup: state.Backup,
+				repair: fmt.Sprintf("Wait for two checks of the backend %v: if they pass, it is healthy again.", b.Addr),
 			})
 	default:
 		row, why, repair := problem.BackendOut, state.Why, repairOf(b, state)
