@@ -166,7 +166,7 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 
 		r.kill()
 		r.poll()
-		fails(t, r.poll().Unready.Err(), "its unit, and "+r.dir+"/log")
+		fails(t, r.poll().Unready.Err(), r.dir+"/log") // also if the server of another test could be this one
 
 		t.Log("a full disk has left gaps of an even and an odd size")
 		const count = "*2\r\n$4\r\nINCR\r\n$4\r\nkept\r\n"
