@@ -55,8 +55,8 @@ proxy:
 		}
 	}
 	time.Sleep(500 * time.Millisecond)
+	cut := time.Now() // on a busy machine, the command can return after the host has released the address
 	l.unplug(t, one)
-	cut := time.Now()
 	wait(t, "another host is active", 10*time.Second, func() string {
 		if h := o.holder(); h == nil || h == one {
 			return "not yet"
@@ -104,7 +104,7 @@ proxy:
 		}
 	}
 	if time.UnixMicro(before).Before(cut) {
-		t.Errorf("%s accepted nothing during the partition, so this shows nothing", one.name)
+		t.Errorf("%s accepted nothing when it was cut off, so this shows nothing", one.name)
 	}
 	if before >= after {
 		t.Error("two databases accepted rows at the same time")
