@@ -55,7 +55,7 @@ func TestPasswordPolicy(t *testing.T) {
 	for _, account := range []string{first, second} {
 		for _, h := range c.Hosts[1:] {
 			why := awaitUnready(t, h, "a statement of the primary about the daemon's account "+account+",")
-			for _, unwanted := range []string{password, "365 DAY", "somebody has written", "rebuild"} {
+			for _, unwanted := range []string{password, "365 DAY", "data differ", "rebuild"} {
 				if strings.Contains(why, unwanted) {
 					t.Errorf("an operator reads %q in: %s", unwanted, why)
 				}
