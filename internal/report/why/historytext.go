@@ -146,6 +146,9 @@ func (i *Incident) Text() string {
 	}
 	if len(i.Again) > 0 {
 		fmt.Fprintf(&b, "  %s.\n", strings.Join(i.Again, ".\n  "))
+		for _, line := range i.Again {
+			once.note(line)
+		}
 	}
 	layout := "15:04:05.0"
 	if len(i.Events) > 0 && i.Events[0].Time.Local().YearDay() != i.Events[len(i.Events)-1].Time.Local().YearDay() {

@@ -53,6 +53,9 @@ func (o *errorOnce) note(line string) string {
 		return ""
 	}
 	o.last = o.known[i]
+	if strings.Contains(line, o.last+" (") { // the reader takes that remark for a part of the error
+		o.last = ""
+	}
 	return o.last
 }
 

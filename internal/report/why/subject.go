@@ -190,7 +190,11 @@ func aboutListener(name string, a doctor.Assessment) (all []string) {
 	var states []string
 	hosts := map[string][]string{}
 	for _, h := range a.Hosts {
-		for _, l := range a.Member(h.Address).Facts.Listeners {
+		member := a.Member(h.Address)
+		if !h.IsAlive() || member.Untold != nil { // its facts are from before
+			continue
+		}
+		for _, l := range member.Facts.Listeners {
 			if l.Name != name {
 				continue
 			}
