@@ -198,13 +198,14 @@ func (v *viewer) expect(p problem.Problem, w problem.Words, there bool) {
 
 // expectStory fails unless the journal of a host and --since have a problem that is over.
 func (v *viewer) expectStory(h *sim.Host, p problem.Problem, w problem.Words, begin time.Time) {
+	isNew := func(e journal.Entry) bool { return !e.Time.Before(begin.Truncate(time.Millisecond)) } // a look can come at that very moment
 	for _, event := range []journal.Event{journal.Trouble, journal.Over} {
-		if !slices.ContainsFunc(h.Journal(), func(e journal.Entry) bool { return e.Event == event && e.Why == w.Text() && e.Time.After(begin) }) {
+		if !slices.ContainsFunc(h.Journal(), func(e journal.Entry) bool { return e.Event == event && e.Why == w.Text() && isNew(e) }) {
 			v.t.Errorf("%s: the journal has no entry %s", p.Code, event)
 		}
 	}
 	hasFaults := func(e journal.Entry) bool {
-		return e.Event == journal.Trouble && e.Time.After(begin) && slices.Equal(e.Faults.Codes(), p.Faults.Codes())
+		return e.Event == journal.Trouble && isNew(e) && slices.Equal(e.Faults.Codes(), p.Faults.Codes())
 	}
 	if !slices.ContainsFunc(h.Journal(), hasFaults) {
 		v.t.Errorf("%s: the journal lacks the faults %v", p.Code, p.Faults.Codes())
