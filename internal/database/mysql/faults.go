@@ -208,7 +208,7 @@ var (
 		Code: "mysql-cannot-apply", Title: "a replica cannot apply a transaction of the primary",
 		Reason: "it cannot apply what it has received (error {number} after {position}, SHOW REPLICA STATUS there has more)",
 		Remedy: "If that error is about a lock or a disk, remove its cause. Otherwise its data differ from the primary's, as after a write on this host, " +
-			"or one on the primary with sql_log_bin = 0. To copy the data again, {advice}",
+			"or one on the primary with sql_log_bin = 0; to copy the data again, {advice}",
 	})
 	// The placeholder cannot log in and has no privilege, so it admits no replica. Unlike
 	// sql_slave_skip_counter, it cannot make the replica skip a transaction.
