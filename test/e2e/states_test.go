@@ -83,7 +83,7 @@ proxy:
 		t.Errorf("%+v, and the backend was stopped from %v to %v", all, stopped, started)
 	}
 
-	// No check tells whether the clients of a slow backend were served.
+	// A slow backend fails its check, and may still serve clients.
 	isSlow.Store(true)
 	wait(t, "the remedy has the limit", settle, prints("clients wait longer than 1s, raise check-timeout", "status"))
 	wait(t, "the headline has a lower bound", settle, prints("DOWN for at least", "status"))

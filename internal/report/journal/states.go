@@ -356,7 +356,8 @@ func (c change) entry(look Look) Entry {
 	if c.code != "" {
 		words := look.Words(c.cause)
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
-		e.Peers, e.Late, e.Early, e.Idle = c.cause.Peers, c.cause.NoticedLate, c.cause.BeginsEarly, c.idleHosts
+		e.Peers, e.Idle = c.cause.Peers, c.idleHosts
+		e.Late, e.Early = c.cause.NoticedLate, c.cause.BeginsEarly
 	}
 	return e
 }
