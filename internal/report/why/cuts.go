@@ -30,14 +30,15 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	})
 }
 
-// wasIsolatedAlone reports whether a host took over while it heard no other one, and the other hosts
-// missed only that host. It needs no journal of a third candidate.
+// wasIsolatedAlone reports whether a host took over while it heard no other one, and no other takeover shows that the
+// silent host was missed, too, or that the whole network had failed. It needs no journal of a third candidate.
 func (s *story) wasIsolatedAlone(took *Event) bool {
 	if !took.Entry.Isolated {
 		return false
 	}
 	missedAnother := func(e *Event) bool {
-		return e.Node != took.Node && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node != took.Node
+		c := e.Entry.Cause
+		return e.Node != took.Node && c.Is(cause.Silent) && c.Node != took.Node && (e.Entry.Isolated || c.Node == took.Entry.Cause.Node)
 	}
 	for _, events := range s.timeline.events {
 		if slices.ContainsFunc(during(events, span{took.began(), took.Time.Add(together)}), missedAnother) {
