@@ -260,7 +260,7 @@ func (c *Core) newGossip(cfg *config.Config, env Env, peers *call.Peers, heard [
 		Peers: cfg.InitialNodes, Known: c.state.Peers(), Hosts: c.state.Hosts(), Heard: heard, Removals: c.state.Removals(),
 		MaxRecords: cfg.MaxRecords, Transport: env.Transport, LinkUp: linkUp, Booted: booted, PortOpen: open, Log: c.log,
 		Received: received, AskGateway: askGateway,
-		OnRemoved: c.removed.Set, OnSilent: silent, OnReplaced: c.noteReplaced, OnMissed: c.noteMissed,
+		OnRemoved: c.removed.Set, OnSilent: silent, OnReplaced: c.noteReplaced, OnMissed: c.noteMissed, OnRest: c.journal.Expect,
 		OnLife: func(catalog.Owner) { c.duties.WakeAll() }, OnExcluded: func() { c.duties.WakeAll(); c.excluded.Set() },
 		OnMessage: func(from catalog.Owner, b []byte) {
 			if !peers.Receive(from, b) {

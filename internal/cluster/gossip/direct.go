@@ -156,12 +156,20 @@ func (g *Gossip) beat(ctx context.Context) {
 			}
 			return
 		}
+		g.noteRest(next)
 		select {
 		case <-ctx.Done():
 		case <-g.heartbeats.wake:
 		case <-view.Superseded():
 		case <-timer.C:
 		}
+		g.noteRest(time.Time{})
+	}
+}
+
+func (g *Gossip) noteRest(until time.Time) {
+	if g.cfg.OnRest != nil {
+		g.cfg.OnRest(until)
 	}
 }
 

@@ -82,6 +82,9 @@ type Config struct {
 	// OnMissed, if not nil, is called at the end of a silence of at least two seconds and three heartbeats, unless the node has
 	// restarted or was dead. It must return at once.
 	OnMissed func(node catalog.Owner, silence time.Duration)
+	// OnRest, if not nil, is called with the time of the next heartbeat when the sender begins to wait, and with a zero time
+	// when it wakes. It must return at once.
+	OnRest func(until time.Time)
 	// OnSilent, if not nil, is called before each heartbeat to a node that is not heard, or that does
 	// not hear this one. It must return at once.
 	OnSilent func(catalog.Owner)

@@ -12,8 +12,10 @@ import (
 const (
 	// pulseEvery is how often the daemon tests that it runs.
 	pulseEvery = 5 * time.Second
-	// standstill is by how much that is late if the daemon has stood still.
+	// standstill is by how much that is late if the daemon has stood still. No shorter one is noted.
 	standstill = 2 * time.Second
+	// timerSlack is by how much a timer may be late on a busy machine.
+	timerSlack = time.Second
 	// starvedStep replaces pulseEvery after a standstill. A daemon that starves gets a
 	// moment now and then, which is enough for a punctual test, and not for its clients.
 	starvedStep, maxStarving = 125 * time.Millisecond, time.Minute
@@ -22,8 +24,26 @@ const (
 // pulse is what the journal knows about the running of its daemon.
 type pulse struct {
 	last        time.Time // zero: nobody watches
-	resumed     time.Time // the end of the last standstill; zero: the daemon has run steadily since
+	due         time.Time // when the timer of [Journal.Expect] ends; zero: there is none
+	resumed     time.Time // the end of the last long standstill; zero: the daemon has run steadily since
 	standstills int       // how many were noted
+}
+
+// isOverdue reports whether the daemon has stood still, if it has given no sign of life for a while until now.
+func (p pulse) isOverdue(now time.Time) bool {
+	missesTimer := !p.due.IsZero() && now.Sub(p.due) > timerSlack && now.Sub(p.last) > standstill
+	return !p.last.IsZero() && (missesTimer || between(p.last, now) > pulseEvery+standstill)
+}
+
+// Expect notes that the daemon runs, and that a timer will wake it at a time; zero: none will. A part that
+// wakes often anyway thereby shows standstills that are too short for the pulse, at no cost for an idle host.
+func (j *Journal) Expect(due time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	now := time.Now()
+	if j.noteStandstill(now); !j.pulse.last.IsZero() {
+		j.pulse.last, j.pulse.due = now, due
+	}
 }
 
 // watch notes standstills until ctx is done. It waits for nothing but time, so only a standstill delays it.
@@ -72,15 +92,18 @@ func (j *Journal) standstills(now time.Time) int {
 // was suspended. Callers hold mu.
 func (j *Journal) noteStandstill(now time.Time) {
 	p := &j.pulse
-	if p.last.IsZero() || between(p.last, now) <= pulseEvery+standstill {
+	if !p.isOverdue(now) {
 		return
 	}
 	e := Entry{Time: now, Event: Unseen, Seconds: between(cmp.Or(p.resumed, p.last), now).Seconds()}
-	if now.Sub(p.last) <= pulseEvery+standstill {
+	if byTimers := p.last.Add(now.Sub(p.last)); !p.isOverdue(byTimers) {
 		e.Reason = WallClock
 	}
 	j.add(e)
-	*p = pulse{last: now, resumed: now, standstills: p.standstills + 1}
+	isLong := !p.resumed.IsZero() || between(p.last, now) > pulseEvery // then watch wakes now, too
+	if *p = (pulse{last: now, standstills: p.standstills + 1}); isLong {
+		p.resumed = now
+	}
 }
 
 // between returns the time that has passed by the clock which shows more.

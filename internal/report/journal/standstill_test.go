@@ -84,6 +84,35 @@ func TestBusyMachineDoesNotStandStill(t *testing.T) {
 	})
 }
 
+func TestTimerShowsAShortStandstill(t *testing.T) {
+	const heartbeat = 300 * time.Millisecond
+	for name, c := range map[string]struct {
+		rests, wakesAfter time.Duration
+		want              []float64 // the seconds of the entries
+	}{
+		"it stands still":   {heartbeat, 2200 * time.Millisecond, []float64{2.2}},
+		"it is only busy":   {heartbeat, 1900 * time.Millisecond, nil},
+		"it rests for long": {3 * time.Second, 3500 * time.Millisecond, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			j := running(t, new(bool))
+			j.Expect(time.Now().Add(c.rests))
+			time.Sleep(c.wakesAfter)
+			j.Expect(time.Time{})
+			time.Sleep(time.Minute)
+			var got []float64
+			for _, e := range j.Entries("") {
+				if got = append(got, e.Seconds); e.Event != Unseen || e.Reason != "" {
+					t.Errorf("%s: %+v", name, e)
+				}
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("%s: got %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
 func TestStarvingAfterAStandstill(t *testing.T) {
 	for name, c := range map[string]struct {
 		starves time.Duration // so long, each wait takes half a second
