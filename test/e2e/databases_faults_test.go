@@ -128,7 +128,11 @@ var databaseFaults = []fault{
 	}, false, nil},
 	{"the host is paused", func(t *testing.T, d *databases, active int) func() { // as a virtual machine that is moved
 		kill(pidsIn(d.data[active].ns), syscall.SIGSTOP)
-		return func() { kill(pidsIn(d.data[active].ns), syscall.SIGCONT) }
+		noteNow(&d.effects.pausedAt, d.data[active])
+		return func() {
+			noteNow(&d.effects.continuedAt, d.data[active])
+			kill(pidsIn(d.data[active].ns), syscall.SIGCONT)
+		}
 	}, true, nil},
 	{"the daemon is frozen", func(t *testing.T, d *databases, active int) func() {
 		_ = d.data[active].daemon.cmd.Process.Signal(syscall.SIGSTOP) // mustRun reports one that has ended

@@ -60,5 +60,8 @@ func (d *databases) blindSpots(during judge.Span, before, after *host) (all []ju
 	if at, cut := d.effects.cutAt[before]; cut && after == before {
 		add(at, at.Add(leaseLasts), judge.Leased)
 	}
+	if at, paused := d.effects.pausedAt[before]; paused && after == before {
+		add(at, d.effects.continuedAt[before], judge.Paused)
+	}
 	return all
 }

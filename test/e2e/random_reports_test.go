@@ -50,6 +50,7 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 			}
 			if m.lacksStandby(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoStandby})
+				trial.Untested = append(trial.Untested, judge.Span{From: m.began, To: m.standbyReturns(subject.Name, mishaps)})
 			}
 		}
 		sum.Add(judge.Rule(trial))
@@ -77,11 +78,26 @@ func (m *mishap) overlaps(o *mishap) bool { return o.began.Before(m.ended) && o.
 const takeoverAfter = 3 * time.Second
 
 // isCutWithoutTakeover reports whether only a takeover would have recorded a cut, and the cut was too short for
-// one, or a freeze could prevent it. The manual states this limit.
+// one, or a freeze could prevent it. If the next host falls silent, too, the one after it waits anew. The manual states this limit.
 func (m *mishap) isCutWithoutTakeover(all []*mishap) bool {
 	prevents := func(o *mishap) bool { return o.holdsAliases && o.overlaps(m) }
-	lasted := m.ended.Sub(m.began)
-	return m.network && !m.doubtful && (lasted < takeoverAfter || lasted < foundDead && slices.ContainsFunc(all, prevents))
+	putsOff := func(o *mishap) bool {
+		return o.silent && o.began.Sub(m.began) < takeoverAfter && m.ended.Sub(o.began) < takeoverAfter
+	}
+	isFrozen := m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
+	return m.network && !m.doubtful && (m.ended.Sub(m.began) < takeoverAfter || isFrozen || slices.ContainsFunc(all, putsOff))
+}
+
+// standbyReturns returns when the first of the other hosts of an alias was back from a fault, or else the end of this one.
+func (m *mishap) standbyReturns(alias string, all []*mishap) time.Time {
+	i := slices.IndexFunc(mixedAliases, func(a mixedAlias) bool { return a.name == alias })
+	first := m.ended
+	for _, o := range all {
+		if o != m && slices.Contains(mixedAliases[i].candidates, o.host.number) && o.ended.Before(first) {
+			first = o.ended
+		}
+	}
+	return first
 }
 
 // lacksStandby reports whether only a standby could see a fault on a host of an alias, and other faults have silenced

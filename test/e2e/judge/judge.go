@@ -20,7 +20,7 @@ const shortest = 2 * time.Second
 // moment is how long a service can return between two outages that the history tells as one.
 const moment = time.Second
 
-// unnoticedStandstill is for how long a daemon can stand still without noticing it. The manual states that.
+// unnoticedStandstill is for how long a daemon without heartbeats can stand still without noticing it. The manual states that.
 const unnoticedStandstill = 7 * time.Second
 
 // connectTimeout is for how long a listener tries a backend. The manual states that it misses a shorter cut.
@@ -43,7 +43,9 @@ type Case struct {
 	Greens []Green
 	// Revivals are times in which a host with a working link had the service. Clients can miss a short one. A fault
 	// after it is a new one, with a new time to notice it.
-	Revivals   []Span
+	Revivals []Span
+	// Untested are times in which only a standby could have seen a fault, and none ran. The time to notice it begins after them.
+	Untested   []Span
 	BlindSpots []BlindSpot
 }
 
@@ -86,6 +88,8 @@ const (
 	NoTaker Excuse = "a cut-off host was back before any other one could take over"
 	// NoStandby is for a fault that only a standby can see, while each of them has a fault of its own.
 	NoStandby Excuse = "all standbys were away or cut off, too"
+	// Paused is for a host that stands still, and goes on before a takeover. The history has to say unknown.
+	Paused Excuse = "a paused host went on before a takeover"
 	// Connecting is for an outage of a listener that is over before its connection to the backend has timed out.
 	Connecting Excuse = "a listener was still connecting to its backend"
 	// Doubt allows the history to say degraded, and still not up.
@@ -212,6 +216,10 @@ func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool
 			if outage.length() > connectTimeout {
 				continue
 			}
+		case Paused:
+			if b.length() > shortest && c.Unknown < shortest {
+				continue
+			}
 		case NoDaemon:
 			if away := untold.within(b.Span).total(); away > unnoticedStandstill && c.Unknown < away-2*c.tolerance() {
 				continue
@@ -232,7 +240,7 @@ func (c Case) judgeStatus(outage Span, r *Ruling) {
 		isBlind := slices.ContainsFunc(c.BlindSpots, func(b BlindSpot) bool {
 			return b.Excuse == CutOff && len(spans{green.Span}.within(b.widened(c.Notice))) > 0
 		})
-		isNew := slices.ContainsFunc(c.Revivals, func(s Span) bool { return green.To.After(s.From) && green.From.Before(s.To.Add(c.Notice)) })
+		isNew := slices.ContainsFunc(slices.Concat(c.Revivals, c.Untested), func(s Span) bool { return green.To.After(s.From) && green.From.Before(s.To.Add(c.Notice)) })
 		if isDuring && !isBlind && !isNew {
 			r.add(StayGreen, "%s served no client from %v, and %s found all well from %v", c.Subject, outage, green.Host, green.Span)
 			return
@@ -252,7 +260,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Connecting}, b.Excuse) { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Paused, Connecting}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
