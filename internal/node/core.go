@@ -290,6 +290,7 @@ func (c *Core) allParts() []part {
 		{in: serves, run: c.followMembers},
 		{in: serves, run: c.WatchProblems},
 		{in: looks, run: c.WatchStates, reload: always(func(*config.Config) { c.Look.Set() })},
+		{in: looks, run: c.WatchLinks},
 		{in: looks, run: c.FollowChecks},
 		{in: looks, run: c.observer.Run, reload: always(c.observer.Apply), problems: c.observer.Problems},
 		{in: serves, run: c.tester.Run, reload: always(c.tester.Apply)},

@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/report/journal"
 )
@@ -56,6 +57,15 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// WatchLinks asks for a look when a link changes, until ctx is done. No other part tells that on a host which is active for nothing.
+func (c *Commands) WatchLinks(ctx context.Context) error {
+	if !c.Simulated {
+		machine.WatchLinks(ctx, c.Look.Set)
+	}
+	<-ctx.Done()
+	return nil
 }
 
 // start is the beginning of a host's service.
