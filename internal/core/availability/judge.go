@@ -51,7 +51,7 @@ type Standing struct {
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
 	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), blinding: map[netip.Addr][]problem.Problem{}}
-	j.failing, j.unrouted = map[check]bool{}, sight.unroutedHosts()
+	j.failing, j.unrouted, j.deaf = map[check]bool{}, sight.unroutedHosts(), sight.deafHosts()
 	for i, p := range sight.Problems {
 		if p.Code == problem.CheckFails.Code {
 			j.failing[check{p.Alias, p.Host}] = true
@@ -192,6 +192,20 @@ func (s Sight) unroutedHosts() map[netip.Addr][]int {
 	return all
 }
 
+// deafHosts returns the hosts that are heard, and that no request reaches, with the indexes of the problems that say so.
+// Nobody takes over from such a host or tests it. Its clients are lost, unless only gossip is blocked.
+func (s Sight) deafHosts() map[netip.Addr][]int {
+	all := map[netip.Addr][]int{}
+	for i, p := range s.Problems {
+		for _, peer := range p.Peers {
+			if p.Code == problem.Deaf.Code && s.Untold[peer] {
+				all[peer] = append(all[peer], i)
+			}
+		}
+	}
+	return all
+}
+
 type judge struct {
 	Sight
 	harms    map[Subject][]int // indexes of Problems
@@ -199,6 +213,7 @@ type judge struct {
 	blinding map[netip.Addr][]problem.Problem // by host; see blinds
 	failing  map[check]bool
 	unrouted map[netip.Addr][]int // see [Sight.unroutedHosts]
+	deaf     map[netip.Addr][]int // see [Sight.deafHosts]
 }
 
 // check is the health check of an alias on a host.
@@ -221,6 +236,9 @@ func (j judge) service(s roster.Service) Standing {
 	causes := slices.DeleteFunc(slices.Clone(j.harms[subject]), func(i int) bool {
 		return !slices.ContainsFunc(serving, func(c roster.Candidate) bool { return concerns(j.Problems[i], c.Address) })
 	})
+	for _, c := range serving {
+		causes = append(causes, j.deaf[c.Address]...)
+	}
 	hasTold := func(c roster.Candidate) bool {
 		isOutdated := c.Healthy && !c.Own && j.failing[check{s.Name, c.Address}] // its records come later than its problems
 		return !j.Untold[c.Address] && !isOutdated && j.unrouted[c.Address] == nil

@@ -37,6 +37,7 @@ func TestJudge(t *testing.T) {
 	atVIP := map[netip.Addr][]string{a: {"web"}, b: {"web"}}
 	noRoute := func(to netip.Addr) problem.Problem { return problem.NoRoute.With(problem.PathFault{Peer: to}).At(a) }
 	three, alone := []roster.Host{own, alive(b), alive(c)}, []roster.Host{own, dead(b), dead(c)}
+	cannotReach := problem.Deaf.With(problem.PathFault{Peer: a})
 	service := OfService("web")
 	for name, story := range map[string]struct {
 		sight   Sight
@@ -55,13 +56,15 @@ func TestJudge(t *testing.T) {
 		"the table lacks a failure of the active host": {
 			Sight{Services: web(as(own, roster.Standby), as(alive(b), roster.Active)), Problems: []problem.Problem{problem.CheckFails.With(problem.AliasDetail{Alias: "web"}).At(b)}}, service, Unknown,
 		},
-		"one of two is untold":     {Sight{Services: both, Untold: map[netip.Addr]bool{b: true}}, service, Up},
-		"the active host is dead":  {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b), alive(c)}}, service, Down},
-		"the only other is dead":   {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b)}}, service, Down},
-		"isolated":                 {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b), dead(c)}}, service, Unknown},
-		"listener":                 {Sight{Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", b), Down},
-		"listener of another host": {Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", a), Up},
-		"listener at the VIP":      {Sight{Services: pair, Problems: []problem.Problem{deafAtVIP.At(a)}}, OfListener("front", a), Down},
+		"the active host is deaf":    {Sight{Services: pair, Untold: map[netip.Addr]bool{a: true}, Problems: []problem.Problem{cannotReach.At(b)}}, service, Degraded},
+		"only one path to it is cut": {Sight{Services: pair, Problems: []problem.Problem{cannotReach.At(b)}}, service, Up},
+		"one of two is untold":       {Sight{Services: both, Untold: map[netip.Addr]bool{b: true}}, service, Up},
+		"the active host is dead":    {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b), alive(c)}}, service, Down},
+		"the only other is dead":     {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b)}}, service, Down},
+		"isolated":                   {Sight{Services: orphan, Hosts: []roster.Host{own, dead(b), dead(c)}}, service, Unknown},
+		"listener":                   {Sight{Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", b), Down},
+		"listener of another host":   {Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{deaf.At(b)}}, OfListener("front", a), Up},
+		"listener at the VIP":        {Sight{Services: pair, Problems: []problem.Problem{deafAtVIP.At(a)}}, OfListener("front", a), Down},
 		"listener without a link": {
 			Sight{Local: []Subject{OfListener("front", a)}, Problems: []problem.Problem{unplugged.At(a)}}, OfListener("front", a), Degraded,
 		},

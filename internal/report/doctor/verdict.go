@@ -143,6 +143,8 @@ func (s Service) level() Level {
 		return LevelWarning
 	case s.Exposed:
 		return LevelInfo
+	case s.State != availability.Up:
+		return LevelUnknown
 	}
 	return LevelOK
 }

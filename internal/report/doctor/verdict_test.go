@@ -33,3 +33,11 @@ func TestVerdict(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyUpIsOK(t *testing.T) {
+	for _, state := range []availability.State{availability.Unknown, availability.Degraded, availability.Down} {
+		if level := (Assessment{}).ServiceLevel(Service{State: state}); level == LevelOK {
+			t.Errorf("a service that is %v is %s", state, level)
+		}
+	}
+}

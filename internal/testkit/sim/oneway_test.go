@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
@@ -22,6 +23,9 @@ func TestHeardIsNotDead(t *testing.T) {
 			found := h.Core().Problems(t.Context())
 			if len(found) != 1 || found[0].Text != "packets from server-02, server-03 to server-01 do not arrive" {
 				t.Errorf("%s finds: %+v", h.Addr, found)
+			}
+			if mistake := findsState(t, h, availability.Degraded)(); mistake != "" {
+				t.Error(mistake)
 			}
 			answer, err := h.Core().Why(t.Context(), sim.Service)
 			if text := answer.Text(time.Now()); err != nil || strings.Contains(text, "in a moment") || !strings.Contains(text, "mysql-server is active on server-01 (10.0.0.1): it is heard, but packets to it do not arrive.") {
