@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
@@ -13,9 +14,12 @@ import (
 
 // This file finds the reasons of an outage: why the active host failed, and why no other one serves.
 
-// causeOfOutage returns the fault of the host that was active last, else a fault of another host
-// if each has one; nil: the cause is not known.
-func causeOfOutage(s roster.Service, impacts []impact) *fault {
+// stopTakes is how long after the release of its services a daemon that stops may say goodbye.
+const stopTakes = 15 * time.Second
+
+// causeOfOutage returns the fault of the host that was active last, else a fault of another host if each has one: first
+// that of a host which was stopped as the outage began. It returns nil if the cause is not known.
+func causeOfOutage(s roster.Service, began time.Time, impacts []impact) *fault {
 	failures := slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return waysOut[i.Code] != nil })
 	on := func(hosts ...netip.Addr) *fault {
 		isThere := func(e effect) bool { return slices.Contains(hosts, e.host) }
@@ -28,7 +32,10 @@ func causeOfOutage(s roster.Service, impacts []impact) *fault {
 	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil }) {
 		return nil
 	}
-	return on(addresses(s.Candidates)...)
+	stopped := s.Select(func(c roster.Candidate) bool {
+		return c.Status == catalog.Left && began.Sub(c.Since) <= handOver && c.Since.Sub(began) <= stopTakes
+	})
+	return cmp.Or(on(addresses(stopped)...), on(addresses(s.Candidates)...))
 }
 
 // waysOut has the faults that one command ends, with their remedies in an outage that they prolong.

@@ -122,7 +122,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	switch {
 	case standing.Vacant:
 		starting := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting })
-		f := cmp.Or(blocker, causeOfOutage(s, impacts))
+		f := cmp.Or(blocker, causeOfOutage(s, standing.Since, impacts))
 		if f != nil {
 			f.down = append(f.down, s.Name)
 			f.unheard = f.unheard || standing.State == availability.Unknown
