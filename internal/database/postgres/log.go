@@ -36,7 +36,7 @@ func messages(log []byte) iter.Seq2[string, string] {
 func messageMatcher(patterns ...string) func(text string) string {
 	return regexp.MustCompile(strings.NewReplacer(
 		"FILE", `"[\w./@+-]{1,200}"`,
-		"REASON", `(: (No such file or directory|Permission denied|No space left on device|Read-only file system|Input/output error|Cannot allocate memory|Too many open files))?`,
+		"REASON", `(: (No such file or directory|Permission denied|Operation not permitted|No space left on device|Read-only file system|Input/output error|Cannot allocate memory|Too many open files))?`,
 	).Replace(`^(` + strings.Join(patterns, "|") + `)`)).FindString
 }
 
@@ -49,6 +49,8 @@ var (
 		`could not (create any (TCP/IP|Unix-domain) sockets|create (shared memory segment|semaphores)|map anonymous shared memory)REASON`,
 		`could not load [\w./-]*pg_hba\.conf`,
 		`(data directory|private key file|lock file) FILE (does not exist|has invalid permissions|has wrong ownership|has group or world access|already exists|is empty)`,
+		`directory FILE (does not exist|already in use as a tablespace)`, // a replica replays CREATE TABLESPACE
+		`could not set permissions on directory FILEREASON`,
 		`configuration file FILE contains errors`,
 		`database files are incompatible with server`,
 		`recovery aborted because of insufficient parameter settings`,
