@@ -202,15 +202,19 @@ func (hosts Hosts) waitingTakeover(alias string) (all List) {
 		Alias:   alias,
 		Missing: missing.names(" or "),
 		Best:    best.Name,
-		Loss:    describeLoss(best.Summary.Newest, missing),
+		Loss:    describeLoss(best.Summary.Newest, best.Summary.NewestIsBound, missing),
 	})}
 }
 
 // describeLoss explains what is lost if a host takes over without the missing hosts. newest is the
-// time of its newest transaction.
-func describeLoss(newest time.Time, missing Hosts) string {
+// time of its newest transaction, or with isBound some time after it.
+func describeLoss(newest time.Time, isBound bool, missing Hosts) string {
 	if newest.IsZero() {
 		return "The transactions that no other host has are lost then. Nobody knows how old the data there are."
+	}
+	if isBound {
+		return fmt.Sprintf("The newest transaction there is from before %s, when its replication was found broken. Later ones are lost then.",
+			newest.Local().Format(time.DateTime))
 	}
 	last := slices.MaxFunc(missing, func(a, b Host) int { return a.Died.Compare(b.Died) })
 	when := ""

@@ -65,6 +65,9 @@ type Summary struct {
 	// Newest is when the newest local transaction was committed. It is set only with Missing, and
 	// only if it is known.
 	Newest time.Time `json:"newest,omitzero"`
+	// NewestIsBound reports that the server does not tell that time. Newest is then when its
+	// replication was found broken, which can be seconds after the loss of the primary.
+	NewestIsBound bool `json:"newest_is_bound,omitempty"`
 
 	// A primary confirms a commit when Acks of the SyncReplicas have the transaction. Confirming are
 	// the SyncReplicas that follow now. Synchronous and Strict are from the configuration.

@@ -113,6 +113,7 @@ func (db *Database) summary() dbreport.Summary {
 	d.RestartDue = db.restarts.restartDue()
 	if len(d.Missing) > 0 {
 		d.Newest = s.LastCommitAt()
+		d.NewestIsBound = !d.Newest.IsZero() && s.Server.LastCommitAt.IsZero()
 	}
 	return d
 }
