@@ -315,7 +315,7 @@ func (cn *connector) dial(
 		"completion_type":  "0",
 		"sql_safe_updates": "0",
 		"sql_big_selects":  "1",
-		"sql_select_limit": "DEFAULT",
+		"sql_select_limit": "18446744073709551615", // no limit; DEFAULT would be the global value
 		"sql_mode":         "'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'",
 		"lc_messages":      "'en_US'",
 		choose(cn.install.maria, "max_statement_time", "max_execution_time"): "0",

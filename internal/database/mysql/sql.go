@@ -177,7 +177,7 @@ func (c *session) scan(ctx context.Context, query statement, use func(row []stri
 func (c *session) row(ctx context.Context, query template, values ...any) ([]string, error) {
 	_, all, err := c.query(ctx, query, values...)
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no answer to %s", query)
+		err = fmt.Errorf("the answer to %s has no row", query)
 	}
 	if err != nil {
 		return nil, err
