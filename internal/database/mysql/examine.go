@@ -141,6 +141,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		x.Mistake,
 		ex.install.checkReadable(),
 		ex.optionFile.violations(vars, byRestart, atOnce),
+		ex.optionFile.sharedServerID(vars),
 		ex.errantTransactions(ctx, c),
 	)
 	x.Overridden = ex.optionFile.overridden(!writable || row[3] == "ON")

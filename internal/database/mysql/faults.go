@@ -199,6 +199,11 @@ var (
 		Reason: "it lacks rows because of {settings}",
 		Remedy: "Take that out of its configuration, restart {product}, and run there: mrkmctl rebuild {alias}",
 	})
+	skippedRows = problem.DefineFault[sharedID](problem.FaultRow{
+		Code: "mysql-same-server-id", Title: "a replica of MariaDB has skipped transactions that carry its own server_id",
+		Reason: "it lacks rows: it has skipped transactions of the primary that carry its own server_id, {id}",
+		Remedy: "Give each server its server_id of zz-murakumo.cnf again, and let the primary's clients reconnect. Then, to copy the data again, {advice}",
+	})
 	sameUUID = problem.DefineFault[uuidFile](problem.FaultRow{
 		Code: "mysql-same-uuid", Title: "two servers of MySQL have the same server_uuid",
 		Reason: "two hosts have the same auto.cnf ({evidence})",
@@ -359,8 +364,12 @@ type (
 
 	filterSettings  struct{ Product, Settings string }
 	filteredReplica struct{ Product, Settings, Alias string }
-	uuidFile        struct{ File, Evidence string }
-	applyError      struct {
+	sharedID        struct {
+		ID     uint64
+		Advice string
+	}
+	uuidFile   struct{ File, Evidence string }
+	applyError struct {
 		Number   uint64
 		Position coordinates
 		Advice   string

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -82,11 +83,20 @@ func (f *filters) markerFile() string { return filepath.Join(f.opts.DataDir, "mu
 // detect remembers which settings keep rows from this replica.
 func (f *filters) detect(ctx context.Context, c *session) error {
 	filters, err := f.replicaFilters(ctx, c)
-	if len(filters) > 0 && !datadir.Exists(f.markerFile()) {
-		f.unsaved.Store(new(listOf(filters)))
+	found := listOf(filters)
+	id, err2 := c.skippedAsOwn(ctx)
+	if found == "" && id != "" {
+		found = skippedMarker + id
 	}
-	return err
+	if found != "" && !datadir.Exists(f.markerFile()) {
+		f.unsaved.Store(&found)
+	}
+	return cmp.Or(err, err2)
 }
+
+// skippedMarker begins the marker file of a replica that has skipped transactions with its own
+// server_id. The ID follows.
+const skippedMarker = "server_id = "
 
 // persist writes the detected settings to the marker file.
 func (f *filters) persist() error {
@@ -128,6 +138,9 @@ func (f *filters) missingRows() problem.Faults {
 		settings = []byte(*filters)
 	} else if err != nil {
 		return nil
+	}
+	if id, skipped := strings.CutPrefix(string(settings), skippedMarker); skipped {
+		return skippedRows.With(sharedID{ID: number(strings.TrimSpace(id)), Advice: f.opts.RebuildAdvice()})
 	}
 	return lacksRows.With(filteredReplica{
 		Product:  f.install.productName(),

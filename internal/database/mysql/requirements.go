@@ -226,10 +226,10 @@ type variables struct {
 	values map[template]string
 }
 
-// readVariables asks the server for the required settings, and for how many replicas its commits
-// wait.
+// readVariables asks the server for the required settings, its server_id, and for how many replicas
+// its commits wait.
 func (c *session) readVariables(ctx context.Context) (variables, error) {
-	var names template = "'rpl_semi_sync_source_enabled', 'rpl_semi_sync_source_wait_for_replica_count'"
+	var names template = "'server_id', 'rpl_semi_sync_source_enabled', 'rpl_semi_sync_source_wait_for_replica_count'"
 	for _, r := range requiredOf(c.maria, byRestart, atOnce, onPrimary, byOperator, forWrites) {
 		names += ", '" + r.name + "'"
 	}
