@@ -9,8 +9,8 @@ import (
 
 // This file finds a service that fails a share of its requests. Its tests seldom fail twice in a row, so it is hardly ever down or degraded.
 
-// glitchWindow is how long a glitch counts.
-const glitchWindow = 30 * time.Second
+// GlitchWindow is how long a glitch counts.
+const GlitchWindow = 30 * time.Second
 
 // Glitches are the recent tests of one host that failed between two that succeeded.
 type Glitches struct {
@@ -28,7 +28,7 @@ func (g *Glitches) Add(at time.Time, failure string) {
 func (g *Glitches) Count(now time.Time) int { return len(g.recent(now)) }
 
 func (g *Glitches) recent(now time.Time) []time.Time {
-	return slices.DeleteFunc(slices.Clone(g.times), func(at time.Time) bool { return now.Sub(at) >= glitchWindow })
+	return slices.DeleteFunc(slices.Clone(g.times), func(at time.Time) bool { return now.Sub(at) >= GlitchWindow })
 }
 
 // glitches returns a problem if the tests have more of them than one hiccup of the service and one lost packet explain.

@@ -24,8 +24,8 @@ type Recurrence struct {
 }
 
 const (
-	// quietTime is how long a fault has to stay away. The slowest looks are 20 s apart.
-	quietTime = time.Minute
+	// QuietTime is how long a fault has to stay away. The slowest looks are 20 s apart.
+	QuietTime = time.Minute
 	// recurringVisits is how often a fault has to come until it counts as recurring.
 	recurringVisits = 3
 )
@@ -52,7 +52,7 @@ type visits struct {
 func (r *Recurrences) Update(all []Problem, now time.Time, words func(Problem) Words) (recurring []Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.seen, func(_ Key, v visits) bool { return !v.present && now.Sub(v.last) >= quietTime })
+	maps.DeleteFunc(r.seen, func(_ Key, v visits) bool { return !v.present && now.Sub(v.last) >= QuietTime })
 	next := map[Key]visits{}
 	for key, v := range r.seen {
 		if !slices.ContainsFunc(all, v.latest.goesOnAs) {

@@ -33,7 +33,7 @@ func (t *timeline) localHarms(alias string) (all []*record) {
 }
 
 // harmIncidents returns one incident for the harms with one cause that began together, or kept returning.
-func (t *timeline) harmIncidents(harms []*record) (all []*Incident) {
+func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*Incident) {
 	slices.SortStableFunc(harms, func(a, b *record) int { return a.from.Compare(b.from) })
 	var groups []*harmGroup
 	for _, r := range harms {
@@ -46,7 +46,7 @@ func (t *timeline) harmIncidents(harms []*record) (all []*Incident) {
 		g.records, r.told = append(g.records, r), true
 	}
 	for _, g := range groups {
-		all = append(all, t.harmIncident(g))
+		all = append(all, t.harmIncident(g, troubles))
 	}
 	return all
 }
@@ -71,7 +71,7 @@ func (r *record) belongsTo(g *harmGroup) bool {
 	return r.from.Sub(latestOne.from) < atOnce
 }
 
-func (t *timeline) harmIncident(g *harmGroup) *Incident {
+func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 	in := &Incident{span: g.span, node: g.first.event.Node}
 	in.Subjects = slices.SortedFunc(maps.Keys(g.subjects), availability.Subject.Compare)
 	var periods []availability.Period
@@ -100,7 +100,7 @@ func (t *timeline) harmIncident(g *harmGroup) *Incident {
 		in.Degraded = length.Seconds()
 	}
 	row := g.first.event.Entry.Problem().Row
-	in.Unsure, in.AtMost = in.Unsure || row.NoticedLate, in.AtMost || row.EndsLate
+	in.Unsure, in.AtMost = in.Unsure || row.NoticedLate || g.isIntermittent(troubles), in.AtMost || row.EndsLate
 	for _, r := range g.records {
 		in.Unsure, in.AtMost = in.Unsure || r.event.Entry.Late, in.AtMost || r.event.Entry.Early
 	}

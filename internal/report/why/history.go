@@ -141,7 +141,9 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 		}
 	}
 	sortIncidents(all)
-	all = append(grouped(all), t.harmIncidents(harms)...)
+	all = grouped(all)
+	noteGlitches(all, troubles)
+	all = append(all, t.harmIncidents(harms, troubles)...)
 	all = append(all, t.hostIncidents(troubles, stories, all, has)...)
 	if p.Alias == "" {
 		all = append(all, t.haltIncidents()...)

@@ -668,6 +668,45 @@ func TestSomeRequestsFail(t *testing.T) {
 	})
 }
 
+// TestHistoryOfSomeRequestsFailing: most of these failures are too short for a state, so the history claims no exact length and no full uptime.
+func TestHistoryOfSomeRequestsFailing(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, begin := c.Hosts[0], time.Now()
+		fail := func(length time.Duration) {
+			blockAt(c, active, sim.Rejected)
+			time.Sleep(length)
+			c.World.SetWays(nil)
+			time.Sleep(3 * time.Second)
+		}
+		for range 5 {
+			fail(time.Second)
+		}
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "fails now and then", "!Uptime: 100 %")
+		fail(5 * time.Second)
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, at least", "was down for at least")
+		time.Sleep(15 * time.Minute)
+		begin = time.Now()
+		fail(5 * time.Second)
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage", "!at least")
+		return active
+	})
+}
+
+// TestHistoryOfReturningFault: nobody knows how often it came between two looks.
+func TestHistoryOfReturningFault(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		begin := time.Now()
+		for range 2 {
+			setWayOf(c, c.Hosts[1], sim.Refused)
+			time.Sleep(5 * time.Second)
+			c.World.SetWays(nil)
+			time.Sleep(20 * time.Second)
+		}
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "degraded for at least", "2 times, for at least")
+		return c.Hosts[0]
+	})
+}
+
 // TestTesterWithoutInterface: the failures of a host that knows that it is cut off from the virtual IP say nothing about the service.
 func TestTesterWithoutInterface(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -1,0 +1,43 @@
+package why
+
+import (
+	"slices"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+)
+
+// This file finds the lengths that are only lower bounds because a fault came and went. The state of a
+// service comes from looks and tests, and a failure that is over before the next one is in no record.
+
+// noteGlitches marks the outages around which the client check of a service failed now and then.
+func noteGlitches(all []*Incident, troubles []*trouble) {
+	for _, in := range all {
+		if in.Out > 0 && slices.ContainsFunc(troubles, func(p *trouble) bool { return p.isGlitchIn(in.Aliases, in.span) }) {
+			in.Unsure = true
+		}
+	}
+}
+
+// isGlitchIn reports whether a trouble stands for single failures of one of some aliases in a time. They precede its beginning.
+func (p *trouble) isGlitchIn(aliases []string, when span) bool {
+	failing := span{p.from.Add(-availability.GlitchWindow), p.to}
+	return p.Code == problem.FailsAtTimes.Code && slices.Contains(aliases, p.Alias) && failing.touches(when)
+}
+
+// isIntermittent reports whether a service had a harm again before it counted as quiet, or single failures beside it.
+func (g *harmGroup) isIntermittent(troubles []*trouble) bool {
+	ended := map[availability.Subject]*record{}
+	for _, r := range g.records {
+		if r.subject.Kind != availability.Service {
+			continue
+		}
+		before := ended[r.subject]
+		returns := before != nil && r.from.After(before.to) && r.from.Sub(before.to) < problem.QuietTime
+		if returns || slices.ContainsFunc(troubles, func(p *trouble) bool { return p.isGlitchIn([]string{r.subject.Name}, r.span) }) {
+			return true
+		}
+		ended[r.subject] = r
+	}
+	return false
+}
