@@ -108,6 +108,12 @@ func IsOfResolver(p problem.Problem) bool {
 	return isGeneral && p.Code != problem.LinkDown.Code && Harmed(p).Kind == Resolver
 }
 
+// ReachesVIPs reports whether a problem of a resolver also harms the services at whose virtual IPs clients use it.
+// DNS over TLS is served at the same addresses. Its faults are not [IsOfResolver]: they explain no failure of plain DNS.
+func ReachesVIPs(p problem.Problem) bool {
+	return IsOfResolver(p) || p.Code == problem.NoCertificate.Code || p.Code == problem.CertificateExpired.Code
+}
+
 // harmedBy returns the subjects whose clients a problem can harm.
 func (s Sight) harmedBy(p problem.Problem) []Subject {
 	switch subject := Harmed(p); {
@@ -115,7 +121,7 @@ func (s Sight) harmedBy(p problem.Problem) []Subject {
 		return nil
 	case p.Code == problem.LinkDown.Code:
 		return s.atAddress(p.Host)
-	case IsOfResolver(p):
+	case ReachesVIPs(p):
 		return append(s.usingResolver(p.Host), subject)
 	case subject.Name == "":
 		return slices.DeleteFunc(slices.Clone(s.Local), func(l Subject) bool { return l.Kind != Listener || l.Host != p.Host })

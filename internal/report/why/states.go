@@ -137,7 +137,7 @@ func (t *timeline) isRecorded(p *trouble) bool {
 
 // recordsHarmedBy returns the records that can have a problem as their cause. That of a resolver can harm the services of its host, too.
 func (t *timeline) recordsHarmedBy(p problem.Problem) []*record {
-	if !availability.IsOfResolver(p) {
+	if !availability.ReachesVIPs(p) {
 		return t.records[availability.Harmed(p)]
 	}
 	var all []*record
