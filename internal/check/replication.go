@@ -34,6 +34,9 @@ func FirstStart(ctx context.Context) context.Context {
 // ErrPrimary is in the error of a check that expects a replica and finds a primary. On one host of a cluster, that is normal.
 var ErrPrimary = errors.New("it does not replicate, expected a replica")
 
+// ErrReplica is in the error of a check that expects a primary and finds a replica. On all hosts of a cluster but one, that is normal.
+var ErrReplica = errors.New("expected a master")
+
 // checkRole returns an error if the server does not have the role "master" or "replica",
 // or any of them if role is "". maxLag is the greatest lag in seconds, or nil.
 func (r replication) checkRole(ctx context.Context, role string, maxLag any) error {
@@ -48,7 +51,7 @@ func (r replication) checkRole(ctx context.Context, role string, maxLag any) err
 	case !r.isReplica && r.stopped != "":
 		return errors.New(r.stopped)
 	case role == "master" && r.isReplica:
-		return fmt.Errorf("%s, expected a master", name)
+		return fmt.Errorf("%s, %w", name, ErrReplica)
 	case role == "master" && !r.writable:
 		return errors.New("it is read-only, expected a master")
 	case role == "replica" && !r.isReplica && r.writable:

@@ -248,6 +248,9 @@ var (
 	BackendSilent = BackendOut.If("no answer comes from it", Row{
 		Remedy: "Find out why no answer comes from it. " + TraceSilence("ADDRESS") + seeProxies,
 	})
+	BackendInOtherRole = BackendOut.If("it has another role than the check expects", Row{
+		Remedy: "Nothing, if it is meant to have that role now. It gets clients when it has the role that the check expects." + seeProxies,
+	})
 	BackendRecovers = BackendOut.If("its check has just passed again", Row{
 		Remedy: "Wait for its next check: if that passes, the backend is healthy again. If it fails, repair the backend." + seeProxies,
 	})

@@ -22,6 +22,10 @@ var (
 		Title: "pg_hba.conf of {alias} on the primary {host} does not admit the same clients as on {replica}", Reason: "{replica} has {rule}",
 		Remedy: "Use the same pg_hba.conf on all hosts, and reload PostgreSQL. If it differs on purpose, write may-differ: pg_hba.conf on {replica}.",
 	})
+	PrimaryLacksTLS = PrimaryLacksRule.If("its lines for them need TLS, which is off", problem.Row{
+		Title: "{alias} on the primary {host} does not admit the same clients as on {replica}", Reason: "ssl is off on {host}, and {replica} admits {rule}",
+		Remedy: "On {host}, set ssl = on and reload PostgreSQL.",
+	})
 	failsClients = Define[problem.AliasDetail](problem.Row{
 		Code: "fails-clients", Severity: problem.Warning, Clients: problem.SomeClients,
 		Explains: []problem.Code{PrimaryLacksRule.Code, hostLacks.Code},
@@ -55,7 +59,9 @@ func (x Examination) RefusedRule(other Examination, hosts []netip.Addr) string {
 // returns "" if nothing proves that. replicas show what is installed elsewhere. hosts are as for RefusedRule.
 func (x Examination) Fails(primary Examination, replicas []Examination, hosts []netip.Addr) string {
 	var all []string
-	if rule := x.RefusedRule(primary, hosts); rule != "" {
+	if rule := x.RefusedRule(primary, hosts); rule != "" && x.Rules.LackOnlyTLS(primary.Rules, hosts) {
+		all = append(all, fmt.Sprintf("ssl is off, so it refuses clients of the line %q", rule))
+	} else if rule != "" {
 		all = append(all, fmt.Sprintf("its %s refuses clients of the line %q", AccessFile, rule))
 	}
 	if lacks := x.Lacks(append(slices.Clip(replicas), primary)); lacks != "" {

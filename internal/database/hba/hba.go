@@ -22,6 +22,8 @@ type Rule struct {
 	Address string `json:"address"`
 	// Rejects reports that the method is reject. Any other method counts as admitting.
 	Rejects bool `json:"rejects,omitempty"`
+	// Idle reports that the line is for TLS, which the server has turned off. It matches no client.
+	Idle bool `json:"idle,omitempty"`
 }
 
 // String returns the line without its method.
@@ -43,7 +45,7 @@ func (rules Rules) Refuse(other Rules, hosts []netip.Addr) (Rule, bool) {
 	if rules == nil {
 		return Rule{}, false
 	}
-	here, there := parse(rules), parse(other)
+	here, there := parse(rules.inForce()), parse(other.inForce())
 	both, tried := slices.Concat(here, there), 0
 	for _, r := range there {
 		for c := range r.clients(both, hosts) {
@@ -56,6 +58,21 @@ func (rules Rules) Refuse(other Rules, hosts []netip.Addr) (Rule, bool) {
 		}
 	}
 	return Rule{}, false
+}
+
+// LackOnlyTLS reports whether these rules refuse a client of another server, and would refuse none with TLS turned on.
+func (rules Rules) LackOnlyTLS(other Rules, hosts []netip.Addr) bool {
+	withTLS := slices.Clone(rules)
+	for i := range withTLS {
+		withTLS[i].Idle = false
+	}
+	_, refuses := rules.Refuse(other, hosts)
+	_, wouldRefuse := withTLS.Refuse(other, hosts)
+	return refuses && !wouldRefuse
+}
+
+func (rules Rules) inForce() Rules {
+	return slices.DeleteFunc(slices.Clone(rules), func(r Rule) bool { return r.Idle })
 }
 
 // isLockedOut reports whether a client of the rule r gets in there, and not here. Nobody knows its

@@ -16,10 +16,10 @@ import (
 const maxRules = 200
 
 // rulesQuery returns the lines in their order. A line without a type could not be parsed. Other lines
-// with an error never match, such as hostssl without TLS.
+// with an error never match. Those of hostssl without TLS are kept, because the file is not at fault.
 const rulesQuery = `SELECT coalesce(json_agg(json_build_object('type', type, 'databases', database, 'users', user_name,
- 'address', address, 'netmask', netmask, 'rejects', auth_method = 'reject')), '[]')::text
- FROM pg_hba_file_rules WHERE type IS NULL OR type <> 'local' AND error IS NULL`
+ 'address', address, 'netmask', netmask, 'rejects', auth_method = 'reject', 'idle', error IS NOT NULL)), '[]')::text
+ FROM pg_hba_file_rules WHERE type IS NULL OR type <> 'local' AND error IS NULL OR type = 'hostssl' AND error LIKE '% record cannot match %'`
 
 // clientRules returns the rules for clients on other hosts, or nil if they are not known.
 func (c *session) clientRules(ctx context.Context) (hba.Rules, error) {

@@ -50,6 +50,10 @@ var (
 		Title: "pg_hba.conf of {alias} on {host} would refuse clients after a takeover", Reason: "the primary has {detail}",
 		Remedy: "Use the same pg_hba.conf on all hosts, and reload PostgreSQL. Until then, any host that is ready goes first, and a move to {host} needs --force.",
 	})
+	refusesWithoutTLS = accessRefuses.If("its lines for them need TLS, which is off", problem.Row{
+		Title: "{alias} on {host} would refuse clients after a takeover", Reason: "ssl is off there, and the primary admits {detail}",
+		Remedy: "Set ssl = on there, and reload PostgreSQL. Until then, any host that is ready goes first, and a move to {host} needs --force.",
+	})
 	archiveFails = dbreport.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-archive", Severity: problem.Warning, Lingers: 2 * time.Minute,
 		Title: "archive_command of {alias} on {host} fails", Reason: "{detail} is not archived, and WAL fills the disk",
@@ -223,7 +227,14 @@ func compareAccess(alias string, hosts dbreport.Hosts) (all dbreport.List) {
 	for _, h := range replicas {
 		refused, lacking := h.Examined.RefusedRule(primary, addresses), lackingLine(h.Examined, primary)
 		detail := problem.AliasDetail{Alias: alias, Detail: cmp.Or(refused, lacking)}
-		all.Add(refused != "", accessRefuses.With(detail).At(h.Address))
+		refuses, lacks := accessRefuses, dbreport.PrimaryLacksRule
+		if h.Examined.Rules.LackOnlyTLS(primary.Rules, addresses) {
+			refuses = refusesWithoutTLS
+		}
+		if primary.Rules.LackOnlyTLS(h.Examined.Rules, addresses) {
+			lacks = dbreport.PrimaryLacksTLS
+		}
+		all.Add(refused != "", refuses.With(detail).At(h.Address))
 		all.Add(refused == "" && lacking != "", accessDiffers.With(detail).At(h.Address))
 
 		further := primary.RefusedRule(h.Examined, addresses)
@@ -232,7 +243,7 @@ func compareAccess(alias string, hosts dbreport.Hosts) (all dbreport.List) {
 		}
 		rule := dbreport.RuleOfReplica{Alias: alias, Replica: h.Name, Rule: further}
 		// A host for analytics often admits further clients.
-		ofPrimary.Add(further != "" && !h.Reserved, dbreport.PrimaryLacksRule.With(rule).At(hosts[at].Address))
+		ofPrimary.Add(further != "" && !h.Reserved, lacks.With(rule).At(hosts[at].Address))
 	}
 	return append(all, ofPrimary[:min(len(ofPrimary), 1)]...)
 }

@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -295,6 +296,23 @@ func replyingServer(t *testing.T, replies []string) netip.AddrPort {
 		}
 	}()
 	return netip.MustParseAddrPort(listener.Addr().String())
+}
+
+// TestBackendWithOtherRole: nobody is told to repair or remove the replica behind a check for the primary, or the reverse.
+func TestBackendWithOtherRole(t *testing.T) {
+	for _, failure := range []error{check.ErrReplica, check.ErrPrimary} {
+		s := newService(config.Proxy{Name: "db", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(2))
+		for _, b := range s.pool.Backends() {
+			s.pool.SetHealth(b, fmt.Errorf("redis: %w", failure))
+			for _, p := range s.problems() {
+				if got := p.Words("a", "").Remedy; !strings.Contains(got, "role") || strings.Contains(got, "Repair") {
+					t.Errorf("%v, %s: the remedy is %q", failure, p.Code, got)
+				}
+			}
+		}
+	}
 }
 
 // TestBackendAcceptsAgain: nobody is told to start a backend that has come back between two checks.

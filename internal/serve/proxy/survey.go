@@ -102,6 +102,8 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 		row, why, repair := problem.BackendOut, state.Why, repairOf(b, state)
 		if isUnanswered(state.failure) {
 			row = problem.BackendSilent
+		} else if hasOtherRole(state.failure) {
+			row = problem.BackendInOtherRole
 		}
 		if isTimeout(state.failure) || errors.Is(state.failure, syscall.ETIMEDOUT) {
 			key, limit := "connect-timeout", v.cfg.ConnectTimeout
@@ -235,6 +237,8 @@ func repairOf(b *Backend, state State) string {
 		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, see whether it listens at that address, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
 	case errors.Is(state.failure, check.ErrNotReady):
 		return fmt.Sprintf("Wait for the backend %v: it says that it is not ready. If that lasts, see in its log what it does.", b.Addr)
+	case hasOtherRole(state.failure):
+		return fmt.Sprintf("Find out which server should have the role that the check expects, and give it that role. The backend %v answers, and has the other one.", b.Addr)
 	case isUnanswered(state.failure):
 		return fmt.Sprintf("Find out why no answer comes from the backend %v. %s", b.Addr, problem.TraceSilence(b.Addr.Addr().String()))
 	case state.Status == "unhealthy" && checkMayBeWrong(state.failure):
@@ -242,6 +246,11 @@ func repairOf(b *Backend, state State) string {
 			"a wrong path, password or token also fails on a backend that works.", b.Addr)
 	}
 	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
+}
+
+// hasOtherRole reports whether a check has found a replica in place of a primary, or the reverse. That is no fault of the backend.
+func hasOtherRole(err error) bool {
+	return errors.Is(err, check.ErrReplica) || errors.Is(err, check.ErrPrimary)
 }
 
 // isUnanswered reports whether a connection or a check has timed out, or found no way. That does not tell which end is at fault.
