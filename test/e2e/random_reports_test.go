@@ -45,7 +45,7 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 			}
 			trial.Revivals = append(trial.Revivals, m.revivals(subject.Name, changes)...)
 			lasted := judge.Span{From: m.began, To: m.ended}
-			if m.isCutWithoutTakeover(mishaps) {
+			if m.isCutWithoutTakeover(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
 			}
 			if m.lacksStandby(subject.Name, mishaps) {
@@ -79,21 +79,27 @@ const takeoverAfter = 3 * time.Second
 
 // isCutWithoutTakeover reports whether only a takeover would have recorded a cut, and the cut was too short for
 // one, or a freeze could prevent it. If the next host falls silent, too, the one after it waits anew. The manual states this limit.
-func (m *mishap) isCutWithoutTakeover(all []*mishap) bool {
+func (m *mishap) isCutWithoutTakeover(alias string, all []*mishap) bool {
 	prevents := func(o *mishap) bool { return o.holdsAliases && o.overlaps(m) }
 	putsOff := func(o *mishap) bool {
-		return o.silent && o.began.Sub(m.began) < takeoverAfter && m.ended.Sub(o.began) < takeoverAfter
+		due := m.began.Add(takeoverAfter)
+		return m.silencesStandby(o, alias) && o.began.Before(due) && o.ended.After(due) && m.ended.Sub(o.began) < takeoverAfter
 	}
 	isFrozen := m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
 	return m.network && !m.doubtful && (m.ended.Sub(m.began) < takeoverAfter || isFrozen || slices.ContainsFunc(all, putsOff))
 }
 
+// silencesStandby reports whether another fault silences another host of an alias during this one.
+func (m *mishap) silencesStandby(o *mishap, alias string) bool {
+	isOfAlias := func(a mixedAlias) bool { return a.name == alias && slices.Contains(a.candidates, o.host.number) }
+	return o.host != m.host && o.silent && o.overlaps(m) && slices.ContainsFunc(mixedAliases, isOfAlias)
+}
+
 // standbyReturns returns when the first of the other hosts of an alias was back from a fault, or else the end of this one.
 func (m *mishap) standbyReturns(alias string, all []*mishap) time.Time {
-	i := slices.IndexFunc(mixedAliases, func(a mixedAlias) bool { return a.name == alias })
 	first := m.ended
 	for _, o := range all {
-		if o != m && slices.Contains(mixedAliases[i].candidates, o.host.number) && o.ended.Before(first) {
+		if m.silencesStandby(o, alias) && o.ended.Before(first) {
 			first = o.ended
 		}
 	}

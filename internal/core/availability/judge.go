@@ -20,7 +20,7 @@ type Sight struct {
 	ResolverOf map[netip.Addr][]string
 	// Problems have their hosts. One without a host is about all hosts of its alias.
 	Problems []problem.Problem
-	// Hosts are all members. They matter only if a host of a service is silent, or a host lacks a route.
+	// Hosts are all members. They matter only if a host of a service is silent or deaf, or a host lacks a route.
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
@@ -200,6 +200,7 @@ func (s Sight) unroutedHosts() map[netip.Addr][]int {
 
 // deafHosts returns the hosts that are heard, and that no request reaches, with the indexes of the problems that say so.
 // Nobody takes over from such a host or tests it. Its clients are lost, unless only gossip is blocked.
+// Two hosts have to agree, or the only other one: the fault of a single one can be its own.
 func (s Sight) deafHosts() map[netip.Addr][]int {
 	all := map[netip.Addr][]int{}
 	for i, p := range s.Problems {
@@ -209,6 +210,12 @@ func (s Sight) deafHosts() map[netip.Addr][]int {
 			}
 		}
 	}
+	maps.DeleteFunc(all, func(deaf netip.Addr, reports []int) bool {
+		isThird := func(h roster.Host) bool {
+			return h.IsAlive() && h.Address != deaf && h.Address != s.Problems[reports[0]].Host
+		}
+		return len(reports) == 1 && slices.ContainsFunc(s.Hosts, isThird)
+	})
 	return all
 }
 

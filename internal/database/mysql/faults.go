@@ -201,7 +201,7 @@ var (
 	})
 	skippedRows = problem.DefineFault[sharedID](problem.FaultRow{
 		Code: "mysql-same-server-id", Title: "a replica of MariaDB has skipped transactions that carry its own server_id",
-		Reason: "it lacks rows: it has skipped transactions of the primary that carry its own server_id, {id}",
+		Reason: "it may lack rows: it has skipped transactions of the primary that carry its own server_id, {id}, or its binary log was reset",
 		Remedy: "Give each server its server_id of zz-murakumo.cnf again, and let the primary's clients reconnect. Then, to copy the data again, {advice}",
 	})
 	sameUUID = problem.DefineFault[uuidFile](problem.FaultRow{

@@ -163,7 +163,7 @@ func (c *Commands) lossText(alias string, without []netip.Addr, data bool, newes
 	case !data:
 		loss = "Most voters are lost."
 	case !newest.IsZero():
-		loss = fmt.Sprintf("The newest transaction of this host is from %s at the latest, %v ago. Later ones are lost.", newest.Local().Format(time.DateTime), time.Since(newest).Round(time.Second))
+		loss = fmt.Sprintf("The newest transaction of this host is from %s at the latest, at least %v ago. Later ones are lost.", newest.Local().Format(time.DateTime), time.Since(newest).Round(time.Second))
 	}
 	return fmt.Sprintf("%s: no answer. %s Make sure that they are off, or two hosts accept writes. Then run: mrkmctl promote %s %s",
 		c.labels(without), loss, alias, commas(without))

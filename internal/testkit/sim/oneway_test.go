@@ -64,6 +64,9 @@ func TestMuteHost(t *testing.T) {
 		if len(found) != 1 || !strings.HasPrefix(found[0].Text, "packets from server-02 to server-01, server-03 do not arrive") || !strings.Contains(found[0].Remedy, "in the firewall of server-02") {
 			t.Errorf("%s finds: %+v", mute.Addr, found)
 		}
+		if mistake := findsState(t, mute, availability.Unknown)(); mistake != "" {
+			t.Error(mistake)
+		}
 		heal()
 		return c.Hosts[0]
 	})

@@ -217,7 +217,7 @@ func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool
 				continue
 			}
 		case Paused:
-			if b.length() > shortest && c.Unknown < shortest {
+			if b.length() > shortest && c.Unknown < b.length()-moment {
 				continue
 			}
 		case NoDaemon:

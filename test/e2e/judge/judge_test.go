@@ -50,6 +50,7 @@ func TestRule(t *testing.T) {
 		"green long after it":        {Case{Down: outage, Revivals: []Span{seconds(27, 28)}, Greens: []Green{{Span: seconds(36, 37)}}}, "green status"},
 		"green before a test":        {Case{Down: outage, Untested: []Span{seconds(20, 28)}, Greens: []Green{{Span: seconds(30, 31)}}}, ""},
 		"unknown while paused":       {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Paused, 20, 23), Unknown: 3 * time.Second}, string(Paused)},
+		"partly up while paused":     {Case{BlindSpots: blind(Paused, 20, 40), Unknown: 3 * time.Second}, "denied outage"},
 		"up while paused":            {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Paused, 20, 23)}, "denied outage"},
 		"one of two clients":         {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}}, string(SomeServed)},
 		"down beside one of two":     {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}, Down: outage}, "invented outage, " + string(SomeServed)},
