@@ -48,7 +48,7 @@ func (x *search) judgeSubjects() {
 	sight := availability.Sight{Services: x.Services, Outside: x.isOutside(), Untold: map[netip.Addr]bool{}}
 	for _, h := range x.Hosts {
 		sight.Hosts = append(sight.Hosts, h.Host)
-		sight.Untold[h.Address] = h.Untold != nil
+		sight.Untold[h.Address] = h.Untold != nil || h.Own && x.JustStarted // it has not found its problems again yet
 	}
 	sight.ResolverOf = map[netip.Addr][]string{}
 	for _, h := range x.telling() {

@@ -41,3 +41,14 @@ func TestOnlyUpIsOK(t *testing.T) {
 		}
 	}
 }
+
+func TestResumedServiceIsNotUpYet(t *testing.T) {
+	for justStarted, want := range map[bool]availability.State{false: availability.Up, true: availability.Unknown} {
+		s := newStory(t)
+		s.read("own db-1")
+		s.JustStarted = justStarted
+		if got := Assess(s.Cluster).Standing(availability.OfService("db")).State; got != want {
+			t.Errorf("just started: %v; db is %v, want %v", justStarted, got, want)
+		}
+	}
+}
