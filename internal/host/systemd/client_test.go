@@ -117,6 +117,17 @@ func TestRealSystemd(t *testing.T) {
 			is(t, want[0], Stopped, ".")
 		}
 	})
+	t.Run("systemd has begun the next attempt", func(t *testing.T) {
+		run(t, "systemctl log-target journal") // as on a real host
+		const want = "its start took longer than TimeoutStartSec=200ms, and systemd tries it again"
+		gives(t, needs.Poll(func() error { // a busy journal is not waited for
+			if err := c.Start(t.Context(), "loops"); fmt.Sprint(err) != want {
+				return fmt.Errorf("the start: %v", err)
+			}
+			return nil
+		}), "")
+		gives(t, c.Stop(t.Context(), "loops"), "")
+	})
 	t.Run("the last line of the log", func(t *testing.T) {
 		gives(t, needs.Poll(func() error { // a busy journal is not waited for
 			if err := c.Start(t.Context(), "talks"); fmt.Sprint(err) != "ExecStart exited with status 1; its last line in the journal: no disk" {

@@ -173,20 +173,37 @@ const journalTimeout = 500 * time.Millisecond
 // withLastLine adds to a reason the last line that the processes of a unit have logged since a time.
 // A busy journal can lack the very last ones, so the sentence names the journal.
 func withLastLine(ctx context.Context, reason, unit string, since time.Time) string {
+	if line := lastLineSince(ctx, since, "_SYSTEMD_UNIT="+unit); line != "" {
+		return reason + "; its last line in the journal: " + line
+	}
+	return reason
+}
+
+// unitFailed is the MESSAGE_ID of systemd's line "Failed with result 'timeout'."
+const unitFailed = "d9b373ed55a64feb8242e02dbe79a49c"
+
+// loggedResult returns the result with which a unit has failed last since a time, or "".
+func loggedResult(ctx context.Context, unit string, since time.Time) string {
+	line := lastLineSince(ctx, since, "_PID=1", "MESSAGE_ID="+unitFailed, "UNIT="+unit)
+	_, rest, _ := strings.Cut(line, "Failed with result '")
+	result, _, _ := strings.Cut(rest, "'")
+	return result
+}
+
+// lastLineSince is [lastLine] for the lines since a time. It returns "" after journalTimeout.
+func lastLineSince(ctx context.Context, since time.Time, filters ...string) string {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	found := make(chan string, 1)
 	go func() { // a program that waits for a disk does not end when it is killed
-		found <- lastLine(ctx, fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000), "_SYSTEMD_UNIT="+unit)
+		found <- lastLine(ctx, append([]string{fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000)}, filters...)...)
 	}()
 	select {
 	case line := <-found:
-		if line != "" {
-			return reason + "; its last line in the journal: " + line
-		}
+		return line
 	case <-ctx.Done():
+		return ""
 	}
-	return reason
 }
 
 const (

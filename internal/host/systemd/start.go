@@ -1,6 +1,7 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,7 +19,7 @@ func (Client) Start(ctx context.Context, name string) error {
 	case s.missing() != "":
 		return errors.New(s.missing())
 	}
-	unit, lastStart := s.Properties["Id"], s.time("InactiveExitTimestampMonotonic")
+	unit, earlier := s.Properties["Id"], s
 	// This clears the start limit. It would also clear the evidence of a failed stop.
 	if s.state() == Stopped {
 		_, _ = Systemctl(ctx, "reset-failed", "--", unit) // it fails if systemd has unloaded the unit
@@ -43,16 +44,29 @@ func (Client) Start(ctx context.Context, name string) error {
 	if err != nil || s.state() == Running {
 		return err
 	}
-	hasBegun := s.time("InactiveExitTimestampMonotonic") > lastStart
+	if s.state() == Changing {
+		return errors.New(whyRetried(ctx, earlier, s, begun))
+	}
+	hasBegun := s.time("InactiveExitTimestampMonotonic") > earlier.time("InactiveExitTimestampMonotonic")
 	return errors.New(withLastLine(ctx, whyNotStarted(ctx, s, hasBegun), unit, begun))
+}
+
+// whyRetried returns why a start has failed whose next attempt has begun. That clears the result of
+// the unit, so only the journal has it. earlier is a look from before the start.
+func whyRetried(ctx context.Context, earlier, s status, begun time.Time) string {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout) // for both questions
+	defer cancel()
+	unit := s.Properties["Id"]
+	attempt := Properties{"Id": unit, "Result": loggedResult(ctx, unit, begun), "TimeoutStartUSec": s.Properties["TimeoutStartUSec"]}
+	if active := "ActiveEnterTimestampMonotonic"; s.time(active) > earlier.time(active) { // it ran between two looks
+		attempt[active] = s.Properties[active]
+	}
+	return withLastLine(ctx, cmp.Or(attempt.failure(), "its start has failed")+", and systemd tries it again", unit, begun)
 }
 
 // whyNotStarted returns why a unit does not run after its start. hasBegun says whether systemd has
 // got as far as the unit itself. Otherwise the unit shows the result of an earlier run.
 func whyNotStarted(ctx context.Context, s status, hasBegun bool) string {
-	if s.state() == Changing {
-		return "its start has failed, and systemd tries it again"
-	}
 	if !hasBegun {
 		if reason := failedDependency(ctx, s, map[string]bool{}); reason != "" {
 			return reason
