@@ -56,6 +56,7 @@ type Congestion struct {
 	overdue  streak // a statement that is older than longWait waits for a lock
 	piledUp  streak // most clients wait for a lock, and new ones are refused
 	stuck    streak // clients wait for a lock, and nothing is committed
+	working  streak // some active clients wait for no lock
 
 	unacknowledged streak // commits wait, and no replica has acknowledged one since the poll before
 }
@@ -90,7 +91,8 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	}
 	c = c.Of(s)
 	c.run = s.RunID
-	if c.hasCommitted(s) {
+	c.working = c.working.after(s.Clients.Active > s.Clients.Waiting, now)
+	if c.hasCommitted(s) && (s.Writable || c.servesReaders(now)) {
 		c.stuck = streak{}
 	}
 	clients, isFull := s.Clients, s.Clients.Full != ""
@@ -128,6 +130,15 @@ func (c Congestion) hasCommitted(s Status) bool {
 		return s.WriteStamp != c.writeStamp
 	}
 	return s.Offset != c.offset
+}
+
+// servesReaders reports whether a replica has clients that get on. Its log does not show that: the
+// commits are those of the primary. One poll does not end an outage, since a new client has yet to wait.
+func (c Congestion) servesReaders(now time.Time) bool {
+	if c.stuck.lasts(c.polledAt) {
+		return c.working.lasts(now)
+	}
+	return !c.working.since.IsZero()
 }
 
 // Hardship is a time in which clients are not served. The zero value: all are.

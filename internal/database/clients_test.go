@@ -41,7 +41,7 @@ func TestCongestion(t *testing.T) {
 		"nobody knows what the others are doing": {[]Clients{uncounted, uncounted, uncounted}, false, "rrr"},
 	} {
 		var c Congestion
-		status, got := Status{Up: true}, ""
+		status, got := Status{Up: true, Writable: true}, ""
 		for i, clients := range test.polls {
 			status.Clients = clients
 			if test.commits {
@@ -67,6 +67,44 @@ func TestCongestion(t *testing.T) {
 	}
 }
 
+// TestLockOnReplica: the log of a replica grows with the commits of the primary, also while all its
+// own clients wait. The letters are those of TestCongestion.
+func TestLockOnReplica(t *testing.T) {
+	var (
+		calm = Clients{Connected: 20, Active: 5}
+		all  = Clients{Connected: 20, Active: 20, Waiting: 20, LongestWait: 2 * time.Second}
+		most = Clients{Connected: 20, Active: 20, Waiting: 19, LongestWait: 2 * time.Second}
+	)
+	for name, test := range map[string]struct {
+		polls []Clients
+		want  string
+	}{
+		"all wait until the lock ends":      {[]Clients{all, all, all, all, all, calm}, "..LLL."},
+		"others read":                       {[]Clients{most, most, most, most, calm}, "..ll."},
+		"a new client has yet to wait":      {[]Clients{all, all, all, most, all, most, all}, "..LLLLL"},
+		"others begin to read, and keep on": {[]Clients{all, all, all, most, most, most}, "..LLLl"},
+	} {
+		var c Congestion
+		status, got := Status{Up: true}, ""
+		for i, clients := range test.polls {
+			status.Clients = clients
+			status.Offset++
+			c = c.After(status, time.Unix(int64(1000+i), 0))
+			switch waits := c.LockWaits(); {
+			case waits.Total:
+				got += "L"
+			case waits.Lasts():
+				got += "l"
+			default:
+				got += "."
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
 // TestLockWaitsBegin: the age of a statement is not the time for which it has waited.
 func TestLockWaitsBegin(t *testing.T) {
 	for _, clients := range []Clients{
@@ -77,7 +115,7 @@ func TestLockWaitsBegin(t *testing.T) {
 		var c Congestion
 		firstPoll := time.Unix(10000, 0)
 		for i := range 4 {
-			status := Status{Up: true, Clients: clients}
+			status := Status{Up: true, Writable: true, Clients: clients}
 			status.Offset = uint64(i + 1)
 			c = c.After(status, firstPoll.Add(time.Duration(i)*time.Second))
 		}

@@ -57,15 +57,17 @@ func (c *session) readClients(ctx context.Context) (database.Clients, error) {
 
 // holderQuery returns the process at the head of the queue: it blocks most of the longest waits, and
 // waits for no lock itself. A commit that waits for a replica is not to blame. A prepared
-// transaction has the number 0. A wait for a row shows its table in a lock of the type tuple.
-const holderQuery = `WITH waits AS MATERIALIZED (SELECT pid, unnest(pg_blocking_pids(pid)) AS holder
-  FROM (SELECT pid FROM pg_stat_activity WHERE ` + waitsForLock + ` ORDER BY state_change LIMIT 50) AS longest)
+// transaction has the number 0. A wait for a row shows its table in a lock of the type tuple. On a
+// replica, the startup process holds the exclusive locks of the primary's transactions.
+const holderQuery = `WITH waits AS MATERIALIZED (SELECT pid, datname, unnest(pg_blocking_pids(pid)) AS holder
+  FROM (SELECT pid, datname FROM pg_stat_activity WHERE ` + waitsForLock + ` ORDER BY state_change LIMIT 50) AS longest)
  SELECT coalesce((SELECT json_build_object('pid', holder, 'user', usename, 'client', coalesce(host(client_addr), 'localhost'),
-   'database', datname, 'table', (SELECT relation::bigint FROM pg_locks WHERE pid = ANY (array_agg(waits.pid))
+   'replays', backend_type = 'startup', 'database', coalesce(h.datname, waits.datname),
+   'table', (SELECT relation::bigint FROM pg_locks WHERE pid = ANY (array_agg(waits.pid))
     AND (locktype = 'tuple' OR locktype = 'relation' AND NOT granted) LIMIT 1))
   FROM waits LEFT JOIN pg_stat_activity h ON h.pid = holder
   WHERE wait_event_type IS DISTINCT FROM 'Lock' AND wait_event IS DISTINCT FROM 'SyncRep'
-  GROUP BY holder, usename, client_addr, datname ORDER BY count(*) DESC LIMIT 1), 'null')::text`
+  GROUP BY holder, usename, client_addr, backend_type, h.datname, waits.datname ORDER BY count(*) DESC LIMIT 1), 'null')::text`
 
 // findHolder returns the client that other clients wait for.
 func (lc *localConnector) findHolder(ctx context.Context) (dbreport.Holder, error) {
@@ -73,6 +75,7 @@ func (lc *localConnector) findHolder(ctx context.Context) (dbreport.Holder, erro
 		PID                    int
 		User, Client, Database string
 		Table                  uint32
+		Replays                bool
 	}
 	err := lc.withSession(ctx, func(c *session) error { return c.decode(ctx, holderQuery, &found) })
 	switch {
@@ -80,6 +83,9 @@ func (lc *localConnector) findHolder(ctx context.Context) (dbreport.Holder, erro
 		return dbreport.Holder{}, err
 	case found.PID == 0:
 		return dbreport.Holder{Faults: preparedHoldsLock.With(problem.None{})}, nil
+	case found.Replays:
+		object := lc.describeTable(ctx, found.Database, found.Table)
+		return dbreport.Holder{Faults: primaryHoldsLock.With(lockedObject{Object: object})}, nil
 	}
 	return dbreport.Holder{Faults: holdsLock.With(lockHolder{
 		PID:    found.PID,

@@ -46,3 +46,39 @@ func TestLocked(t *testing.T) {
 		<-written
 	}
 }
+
+// TestReplicatedLock: a replica holds the exclusive locks of the primary, in the process that replays
+// the WAL. That is no client, and the transaction to end is on the primary.
+func TestReplicatedLock(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.AwaitSettled(0)
+	primary, replica := c.Hosts[0].Server.(testServer), c.Hosts[1].Server.(testServer)
+	c.Hosts[0].Must("CREATE TABLE public.orders (n int)")
+	migration := primary.application(t, primary.data.Owner.Name, "postgres")
+	if _, err := migration.row(t.Context(), "BEGIN; ALTER TABLE public.orders ADD m int"); err != nil {
+		t.Fatal(err)
+	}
+	c.Hosts[0].Must("CREATE TABLE public.later (n int)") // its commit sends the lock
+	await(t, c.Hosts[1], "SELECT (to_regclass('public.later') IS NOT NULL)::text")
+	reader, read := replica.application(t, replica.data.Owner.Name, "postgres"), make(chan error)
+	go func() {
+		_, err := reader.row(t.Context(), "SELECT count(*)::text FROM public.orders")
+		read <- err
+	}()
+	const want = "a transaction on the primary holds a lock on the table orders, which is replicated to this server"
+	if err := needs.Poll(func() error {
+		if found, err := replica.FindHolder(t.Context()); !strings.HasPrefix(found.Faults.String(), want) {
+			return fmt.Errorf("got %q, %v; want %q", found.Faults, err, want)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
+	c.Hosts[0].Must("SELECT pg_terminate_backend(pid)::text FROM (" + exclusiveLocks + ") AS holders")
+	c.Hosts[0].Must("DROP TABLE public.later") // its commit sends the rollback
+	if err := <-read; err != nil {
+		t.Error(err)
+	}
+}

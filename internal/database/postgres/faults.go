@@ -254,7 +254,19 @@ var (
 		Reason: "a prepared transaction holds the lock",
 		Remedy: "Find it in pg_prepared_xacts, and end it with COMMIT PREPARED or ROLLBACK PREPARED.",
 	})
+	primaryHoldsLock = problem.DefineFault[lockedObject](problem.FaultRow{
+		Code: "postgres-replicated-lock", Title: "clients of a replica wait for a lock of the primary",
+		Reason: "a transaction on the primary holds a lock on {object}, which is replicated to this server",
+		Remedy: "End no process on the replica. The lock ends when it has replayed the end of that transaction. " +
+			"To find the transaction, run in psql on the primary: " + exclusiveLocks,
+	})
 )
+
+// exclusiveLocks lists the locks that a primary replicates. A prepared transaction has no pid.
+const exclusiveLocks = "SELECT pid, relation::regclass FROM pg_locks WHERE locktype = 'relation' AND mode = 'AccessExclusiveLock' AND granted"
+
+// lockedObject is a table or a row.
+type lockedObject struct{ Object string }
 
 // lockHolder is a client with the table or row that it has locked.
 type lockHolder struct {
