@@ -62,6 +62,17 @@ func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
 	})
 }
 
+// heardAgainBeside returns when witnesses heard a host again that was cut off at a time, if its rival was cut off
+// from then on. How long that rival missed the host then says nothing about it.
+func (t *timeline) heardAgainBeside(host, rival netip.Addr, at time.Time) (back time.Time, isProved bool) {
+	for _, cut := range t.cuts(host, span{at, at}) {
+		if cut.by != rival && t.cuts(rival, span{cut.to, cut.to.Add(heardLately)}) != nil {
+			back = latest(back, cut.to)
+		}
+	}
+	return back, !back.IsZero()
+}
+
 // cuts returns the silences of a host at two others that heard each other, as far as they touch a span.
 func (t *timeline) cuts(host netip.Addr, when span) []*miss {
 	return selected(t.agreed[host], func(m *miss) bool { return m.touches(when) })

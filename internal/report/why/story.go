@@ -200,6 +200,9 @@ func (s *story) addSilence(t *tenure) {
 	if t.end.Code == Yielded && t.end.Other == before.node {
 		l.to = t.to
 	}
+	if back, isProved := s.heardAgainBeside(before.node, t.node, t.took.Time); isProved {
+		l.to = earliest(l.to, back)
+	}
 	if n := s.nodes[before.node]; before.seen && before.lasts() && t.lasts() && n != nil && n.Missing == NoResponse {
 		l.to = forever // it is still silent, and nobody has declared it dead yet
 	}
