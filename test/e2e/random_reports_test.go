@@ -45,6 +45,9 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 			}
 			trial.Revivals = append(trial.Revivals, m.revivals(subject.Name, changes)...)
 			lasted := judge.Span{From: m.began, To: m.ended}
+			if at, found := m.unheardTakeover(subject.Name, changes); found {
+				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: judge.Span{From: at, To: at.Add(lastAnnouncement)}, Excuse: judge.Unannounced})
+			}
 			if m.isCutWithoutTakeover(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
 			}
@@ -67,6 +70,19 @@ func (m *mishap) revivals(alias string, changes []addressChange) (all []judge.Sp
 		}
 	}
 	return all
+}
+
+// lastAnnouncement is when the burst of announcements after a takeover ends, with the timeout of a client.
+const lastAnnouncement = 6 * time.Second
+
+// unheardTakeover returns when a host took an alias while it was cut off. Clients have missed its first announcements. The manual states this limit.
+func (m *mishap) unheardTakeover(alias string, changes []addressChange) (at time.Time, found bool) {
+	for _, c := range changes {
+		if m.network && !m.doubtful && c.added && c.alias.name == alias && c.host == m.host.name && c.at.After(m.began) && c.at.Before(m.ended) {
+			return c.at, true
+		}
+	}
+	return at, false
 }
 
 // foundDead is how long gossip takes to find a host dead.

@@ -90,6 +90,8 @@ const (
 	NoStandby Excuse = "all standbys were away or cut off, too"
 	// Paused is for a host that stands still, and goes on before a takeover. The history has to say unknown.
 	Paused Excuse = "a paused host went on before a takeover"
+	// Unannounced is for the seconds after a takeover by a host that was cut off. Clients still send to the host before it.
+	Unannounced Excuse = "clients had missed the announcements of a host that was cut off"
 	// Connecting is for an outage of a listener that is over before its connection to the backend has timed out.
 	Connecting Excuse = "a listener was still connecting to its backend"
 	// Doubt allows the history to say degraded, and still not up.
@@ -260,7 +262,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Paused, Connecting}, b.Excuse) { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Paused, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
