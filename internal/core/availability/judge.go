@@ -38,6 +38,10 @@ type Standing struct {
 	Since time.Time
 	// OrEarlier reports that the state may have begun before Since. Package doctor sets it.
 	OrEarlier bool
+	// FromLastGood reports that Since is only the last good check or poll.
+	FromLastGood bool
+	// Unnoticed is by how much the state may have begun after Since then. Package doctor sets it.
+	Unnoticed time.Duration
 	// Causes are the indexes of the problems that harm its clients.
 	Causes []int
 	// Vacant reports that no host which responds serves the service.
@@ -339,7 +343,8 @@ func (j judge) standing(subject Subject, causes []int, servesSome bool) Standing
 		since := j.Problems[i].Since
 		isEarlier := !since.IsZero() && (s.Since.IsZero() || since.Before(s.Since))
 		if isEarlier && (servesSome || j.isTotal(i)) {
-			s.Since = since
+			row, _ := problem.Lookup(j.Problems[i].Code) // other hosts send only a part of it
+			s.Since, s.FromLastGood = since, row.FromLastGood
 		}
 	}
 	return s

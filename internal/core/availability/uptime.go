@@ -18,6 +18,8 @@ type Period struct {
 	AfterService bool `json:"after_service,omitempty"`
 	// OrEarlier reports that the state may have begun before From, as far as the host knows which tells this.
 	OrEarlier bool `json:"or_earlier,omitempty"`
+	// Unnoticed is by how many seconds the state may have begun after From, which is only the last good check or poll.
+	Unnoticed float64 `json:"unnoticed,omitempty"`
 }
 
 // Uptime is for how many seconds of some time a subject had each state.

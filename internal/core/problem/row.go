@@ -64,6 +64,8 @@ type Row struct {
 	EndsLate bool `json:"-"`
 	// BeginsEarly is for faults that count from a first sign, although clients can be served for some seconds after it.
 	BeginsEarly bool `json:"-"`
+	// FromLastGood is for faults that count from the last good check or poll. They began at some time between that and their notice.
+	FromLastGood bool `json:"-"`
 	// Flickers is for faults that pause while their cause lasts, such as a limit that each leaving
 	// client lifts for a moment. Their first pause already makes them [Intermittent].
 	Flickers bool `json:"-"`

@@ -62,7 +62,7 @@ var (
 // What keeps one host from serving an alias.
 var (
 	CheckFails = Define[AliasDetail](Row{
-		Code: "check-fails", Kind: KindService, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoServiceUnhealthy",
+		Code: "check-fails", Kind: KindService, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoServiceUnhealthy", FromLastGood: true,
 		Explains: []Code{OnlyCopy.Code, Unfollowing.Code},
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",

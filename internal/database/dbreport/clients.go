@@ -18,7 +18,7 @@ var (
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas. Redis calls it maxclients.",
 	})
 	shutsDown = Define[problem.AliasDetail](problem.Row{
-		Code: "shuts-down", Severity: problem.Critical, Clients: problem.AllClients, Explains: []problem.Code{silent.Code},
+		Code: "shuts-down", Severity: problem.Critical, Clients: problem.AllClients, Explains: []problem.Code{silent.Code}, FromLastGood: true,
 		Title: "the database of {alias} on {host} shuts down, and refuses new clients", Reason: "{detail}",
 		Remedy: "The daemon completes the shutdown, and a host takes over. In a pause it does not: end the open sessions, or run: mrkmctl resume {alias}",
 	})

@@ -81,10 +81,12 @@ type standing struct {
 	Cause string             `json:"cause,omitempty"`
 	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool `json:"or_earlier,omitempty"`
+	// OrLater reports that it may have begun much later.
+	OrLater bool `json:"or_later,omitempty"`
 }
 
 func standingOf(s doctor.Standing) standing {
-	shown := standing{State: s.State, Since: s.Since, OrEarlier: s.OrEarlier}
+	shown := standing{State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, OrLater: s.OrLater}
 	if len(s.Causes) > 0 {
 		shown.Cause = s.Causes[0].Cause
 	}

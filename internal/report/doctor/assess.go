@@ -69,6 +69,7 @@ type Assessment struct {
 	members  map[netip.Addr]*Host
 	findings []Finding // the worst first
 	quiet    []Finding // see problem.Quiet
+	now      time.Time
 }
 
 // Member returns a host with what it has told. Of an address that is no member, it returns the zero value.
@@ -77,7 +78,7 @@ func (a Assessment) Member(address netip.Addr) Host { return *cmp.Or(a.members[a
 // Assess returns what is wrong with a cluster.
 func Assess(c Cluster) Assessment {
 	x := search{Cluster: c, hosts: map[netip.Addr]*Host{}}
-	a := Assessment{members: x.hosts}
+	a := Assessment{members: x.hosts, now: c.Now}
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		if x.hosts[h.Address] = h; h.Own {

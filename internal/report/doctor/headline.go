@@ -33,9 +33,10 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 	}
 	v.Since = commonSince(worst)
 	v.OrEarlier = slices.ContainsFunc(worst, func(s Standing) bool { return s.OrEarlier && s.Since.Equal(v.Since) })
+	v.OrLater = slices.ContainsFunc(worst, func(s Standing) bool { return s.beginsAfter(v.Since, a.now) })
 	first := slices.MinFunc(worst, func(a, b Standing) int { return a.Since.Compare(b.Since) })
 	if v.Since.Sub(first.Since) > staggered {
-		v.First = first.Since
+		v.First, v.FirstOrLater = first.Since, first.OrLater
 	}
 	harmed := map[availability.Subject]bool{}
 	for _, s := range worst {
@@ -142,20 +143,40 @@ func (v Verdict) Headline(now time.Time) string {
 	if v.Since.IsZero() {
 		return v.Text
 	}
-	text := v.Text + " for "
-	if v.OrEarlier {
-		text += "at least "
-	}
-	text += roughly(now.Sub(v.Since))
+	text := v.Text + " for " + hedged(now.Sub(v.Since), v.OrEarlier, v.OrLater)
 	if !v.First.IsZero() && roughly(now.Sub(v.First)) != roughly(now.Sub(v.Since)) {
-		text += ", the first for " + roughly(now.Sub(v.First))
+		text += ", the first for " + hedged(now.Sub(v.First), false, v.FirstOrLater)
 	}
 	return text
 }
 
+// hedged returns a length with what is not certain about it.
+func hedged(d time.Duration, mayBeLonger, mayBeShorter bool) string {
+	switch {
+	case mayBeLonger && mayBeShorter:
+		return "about " + roughly(d)
+	case mayBeLonger:
+		return "at least " + roughly(d)
+	case mayBeShorter:
+		return "up to " + roughly(roundedUp(d))
+	}
+	return roughly(d)
+}
+
+const day = 24 * time.Hour
+
+// roundedUp returns a duration in whole minutes, hours or days if [roughly] would cut it down to these.
+func roundedUp(d time.Duration) time.Duration {
+	for _, unit := range []time.Duration{day, time.Hour, time.Minute} {
+		if d >= 2*unit {
+			return (d + unit - 1).Truncate(unit)
+		}
+	}
+	return d
+}
+
 // roughly returns a duration in its largest unit.
 func roughly(d time.Duration) string {
-	const day = 24 * time.Hour
 	switch {
 	case d < 2*time.Minute:
 		return fmt.Sprintf("%d s", max(d/time.Second, 1))

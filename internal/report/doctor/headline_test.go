@@ -90,3 +90,26 @@ func TestSeverityInJSON(t *testing.T) {
 		t.Errorf("%s %v", text, err)
 	}
 }
+
+// TestHeadlineHasItsDoubt: a length that counts from the last good check is a bound while that matters.
+func TestHeadlineHasItsDoubt(t *testing.T) {
+	for _, test := range []struct {
+		from      string
+		unnoticed float64
+		want      string
+	}{
+		{"03:29:45", 2.9, "15 s"},
+		{"03:29:45", 14, "up to 15 s"},
+		{"03:27:30", 14, "2 min"},
+		{"03:27:30", 60, "up to 3 min"},
+	} {
+		s := newStory(t)
+		s.read(fmt.Sprintf(`facts web-1 {"resolver": true, "lasting": [{"kind": "resolver", "name": "dns", "host": "%v", "state": "degraded", "from": "2026-03-01T%sZ", "unnoticed": %v}]}`,
+			s.host("web-1").Address, test.from, test.unnoticed))
+		s.read("raise web-1 no-names")
+		s.outcome()
+		if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "DNS on web-1 is degraded for "+test.want {
+			t.Errorf("%+v: %s", test, got)
+		}
+	}
+}

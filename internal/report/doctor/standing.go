@@ -20,6 +20,10 @@ type Standing struct {
 	Since    time.Time // zero: not known
 	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool
+	// OrLater reports that it may have begun so much after Since that this matters.
+	OrLater bool
+	// unnoticed is by how much it may have begun after Since, which is then the last good check or poll.
+	unnoticed time.Duration
 	// Causes are the findings because of which it is not up: what has begun that, then what prolongs it.
 	Causes []Finding
 }
@@ -60,6 +64,9 @@ func (x *search) judgeSubjects() {
 	}
 	x.standings = map[availability.Subject]availability.Standing{}
 	for _, s := range availability.Judge(sight) {
+		if s.FromLastGood { // until a host tells when it has noticed that
+			s.Unnoticed = x.Now.Sub(s.Since)
+		}
 		x.standings[s.Subject] = s
 		for _, i := range s.Causes {
 			x.found[i].harm(s.Subject)
@@ -75,8 +82,7 @@ func (x *search) dateSubjects() {
 		for _, p := range h.Facts.Lasting {
 			s, judged := x.standings[p.Subject]
 			if judged && s.State == p.State && (!dated[p.Subject] || p.From.Before(s.Since)) {
-				s.Since, s.OrEarlier = p.From, p.OrEarlier
-				x.standings[p.Subject], dated[p.Subject] = s, true
+				x.standings[p.Subject], dated[p.Subject] = datedBy(s, p), true
 			}
 		}
 	}
@@ -84,13 +90,27 @@ func (x *search) dateSubjects() {
 	x.shortenOutages()
 }
 
+// datedBy returns a standing with the beginning of a period.
+func datedBy(s availability.Standing, p availability.Period) availability.Standing {
+	s.Since, s.OrEarlier, s.Unnoticed = p.From, p.OrEarlier, time.Duration(p.Unnoticed*float64(time.Second))
+	return s
+}
+
+// smallDoubt is by how much a length can be too long without saying so. Checks of each second stay below it.
+const smallDoubt = 3 * time.Second
+
+// beginsAfter reports whether the state may have begun after a time: by more than smallDoubt, and by
+// more than a tenth of the length since then.
+func (s Standing) beginsAfter(since, now time.Time) bool {
+	return !since.IsZero() && s.Since.Add(s.unnoticed).Sub(since) > max(smallDoubt, now.Sub(since)/10)
+}
+
 // shortenOutages lets no outage begin before a host has last served clients. Other hosts can miss a short service.
 func (x *search) shortenOutages() {
 	for _, h := range x.telling() {
 		for _, p := range h.Facts.Lasting {
 			if s := x.standings[p.Subject]; p.AfterService && s.State == availability.Down && p.From.After(s.Since) {
-				s.Since, s.OrEarlier = p.From, p.OrEarlier
-				x.standings[p.Subject] = s
+				x.standings[p.Subject] = datedBy(s, p)
 			}
 		}
 	}
@@ -109,8 +129,7 @@ func (x *search) extendOutages() {
 	for _, p := range ended {
 		s := x.standings[p.Subject]
 		if s.State == availability.Down && p.From.Before(s.Since) && s.Since.Sub(p.To) <= handOver {
-			s.Since, s.OrEarlier = p.From, p.OrEarlier
-			x.standings[p.Subject] = s
+			x.standings[p.Subject] = datedBy(s, p)
 		}
 	}
 }
@@ -163,7 +182,8 @@ func (x *search) subjects(findings []Finding) (all []Standing) {
 		}
 	}
 	for subject, s := range x.standings {
-		standing := Standing{Subject: subject, State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, Causes: causes[subject]}
+		standing := Standing{Subject: subject, State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, unnoticed: s.Unnoticed, Causes: causes[subject]}
+		standing.OrLater = standing.beginsAfter(s.Since, x.Now)
 		slices.SortStableFunc(standing.Causes, compareCauseFirst)
 		if subject.Host.IsValid() {
 			standing.HostName = x.name(subject.Host)

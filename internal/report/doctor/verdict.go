@@ -25,8 +25,12 @@ type Verdict struct {
 	Causes []Finding          `json:"causes,omitempty"`
 	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool `json:"or_earlier,omitempty"`
+	// OrLater reports that Since is only the last good check or poll, and that the state may have begun much later.
+	OrLater bool `json:"or_later,omitempty"`
 	// First is since when the first of several subjects has had the state, if that is much earlier.
 	First time.Time `json:"first,omitzero"`
+	// FirstOrLater is OrLater for First.
+	FirstOrLater bool `json:"first_or_later,omitempty"`
 }
 
 // Level is "ok", or the severity of the worst finding.

@@ -77,6 +77,8 @@ type noted struct {
 	harmed      bool // a problem of this host has caused that state, at least for a while
 	// afterService, orEarlier: see [availability.Period].
 	afterService, orEarlier bool
+	// unnoticed is the number of seconds from since, if that is a last good check or poll, to the look that found the state.
+	unnoticed float64
 }
 
 func (c condition) isVacancy() bool { return c.vacant && c.state == availability.Down }
@@ -106,7 +108,7 @@ func (s *States) Update(look Look) []Entry {
 		if before.isVacancy() && c.isVacancy() && look.Started[c.Name] { // no look has seen that service
 			s.noteEnd(c.Subject, before, look.Time)
 			before.since, before.harmed, before.afterService = look.Time, c.code != "", look.ServedHere[c.Name]
-			before.orEarlier = false
+			before.orEarlier, before.unnoticed = false, 0
 		}
 		if isOld && before.condition == c.condition {
 			next[c.Subject] = before
@@ -117,7 +119,7 @@ func (s *States) Update(look Look) []Entry {
 		}
 		failed, checkFailed := s.newFailure(standing, look)
 		if checkFailed {
-			standing.Since = failed
+			standing.Since, standing.FromLastGood = failed, true
 		}
 		c.changed, c.lastUp = s.date(standing, c.cause, look), before.lastUp
 		if c.state == availability.Up {
@@ -129,13 +131,16 @@ func (s *States) Update(look Look) []Entry {
 		}
 		if isOld && before.state == c.state {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
-			c.orEarlier, c.interrupted = before.orEarlier, before.interrupted
+			c.orEarlier, c.unnoticed, c.interrupted = before.orEarlier, before.unnoticed, before.interrupted
 		} else {
 			// The first look finds all well with what the daemon is still trying for the first time.
 			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
 			c.orEarlier = c.orEarlier || s.mayBeOlder(c, before)
-			if c.orEarlier && (checkFailed || c.code == problem.CheckFails.Code || c.cause.BeginsEarly) {
+			if c.orEarlier && (standing.FromLastGood || c.code == problem.CheckFails.Code || c.cause.BeginsEarly) {
 				c.since = look.Time // the last good check is no lower bound: clients can have been served after it
+			}
+			if standing.FromLastGood {
+				c.unnoticed = look.Time.Sub(c.since).Round(time.Millisecond).Seconds()
 			}
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
 			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
@@ -201,9 +206,9 @@ func (s *States) Clone() *States {
 func (n *noted) bridge(before noted) {
 	switch outage := before.interrupted; {
 	case before.state == availability.Down && n.state == availability.Degraded:
-		n.interrupted = availability.Period{From: before.since, To: n.changed, OrEarlier: before.orEarlier}
+		n.interrupted = availability.Period{From: before.since, To: n.changed, OrEarlier: before.orEarlier, Unnoticed: before.unnoticed}
 	case n.state == availability.Down && !n.afterService && n.changed.Sub(outage.To) < time.Second:
-		n.since, n.orEarlier = outage.From, outage.OrEarlier
+		n.since, n.orEarlier, n.unnoticed = outage.From, outage.OrEarlier, outage.Unnoticed
 	}
 }
 
@@ -238,7 +243,7 @@ func (s *States) noteEnd(subject availability.Subject, n noted, at time.Time) {
 	if s.ended == nil {
 		s.ended = map[availability.Subject]availability.Period{}
 	}
-	s.ended[subject] = availability.Period{Subject: subject, State: n.state, From: n.since, To: at, OrEarlier: n.orEarlier}
+	s.ended[subject] = availability.Period{Subject: subject, State: n.state, From: n.since, To: at, OrEarlier: n.orEarlier, Unnoticed: n.unnoticed}
 }
 
 // Ended returns for each service the latest outage that a problem of this host has caused, the latest first.
@@ -366,7 +371,7 @@ func (c change) entry(look Look) Entry {
 func (s *States) Lasting() (all []availability.Period) {
 	for subject, n := range s.latest {
 		if n.state != availability.Up {
-			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService, OrEarlier: n.orEarlier})
+			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService, OrEarlier: n.orEarlier, Unnoticed: n.unnoticed})
 		}
 	}
 	slices.SortFunc(all, func(a, b availability.Period) int {

@@ -220,3 +220,37 @@ func TestStaticAddressJoinsService(t *testing.T) {
 		}
 	})
 }
+
+// TestHeadlineAfterRareChecks: the last good check is long before the fault is noticed, so the length is only a bound.
+func TestHeadlineAfterRareChecks(t *testing.T) {
+	for _, kind := range []string{"static name", "service"} {
+		t.Run(kind, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, _ := fleet(t, 3, map[string]int{"service": 1}[kind])
+				if kind == "static name" {
+					withStaticName(c, func(int) string { return "10.0.9.9" })
+				}
+				for _, h := range c.Hosts {
+					h.Edit(func(cfg *config.Config) {
+						cfg.HealthChecks[0].Rule.Interval, cfg.HealthChecks[0].Rule.Fall = 5*time.Second, 3
+					})
+				}
+				c.Start()
+				defer c.Stop()
+				time.Sleep(time.Minute)
+				for _, h := range c.Hosts {
+					h.Break()
+				}
+				wantHeadline := func(after time.Duration, want string) {
+					t.Helper()
+					time.Sleep(after)
+					for _, h := range c.Hosts {
+						wantWords(t, h.Core().Assess(t.Context()).Verdict().Headline(time.Now()), want)
+					}
+				}
+				wantHeadline(20*time.Second, "is DOWN for up to 2")
+				wantHeadline(5*time.Minute, "is DOWN for 5 min")
+			})
+		})
+	}
+}

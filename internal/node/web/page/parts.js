@@ -2,7 +2,7 @@
 
 import { h, svg } from './dom.js';
 import { model } from './model.js';
-import { lasted } from './time.js';
+import { bounded } from './time.js';
 
 const ring = 'M8 2.5a5.5 5.5 0 1 0 0 11a5.5 5.5 0 0 0 0-11';
 const disc = 'M8 .5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15';
@@ -39,8 +39,9 @@ export const levelOf = p => p.down ? 'critical' : p.severe ? 'warning' : p.unkno
 export const states = ['down', 'degraded', 'unknown', 'up'];
 
 // stateCell shows what clients get, and for how long. risk stands in place of "up".
-export const stateCell = ({ state, since, or_earlier: orEarlier }, risk, title) =>
-  h(`td.state.${risk ? 'risk' : state}`, { title }, risk || state, since && state !== 'up' && ` ${orEarlier ? '≥ ' : ''}${lasted(since)}`);
+export const stateCell = (standing, risk, title) =>
+  h(`td.state.${risk ? 'risk' : standing.state}`, { title }, risk || standing.state,
+    standing.since && standing.state !== 'up' && ` ${bounded(standing, ['≥', '≤', '≈'])}`);
 
 // kinds has the icon for each state of a host or backend that is no fault.
 const kinds = {

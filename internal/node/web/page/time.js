@@ -31,6 +31,14 @@ export function lasted(since) {
   return ms < 120e3 ? `${Math.max(1, Math.floor(ms / 1000))} s` : length(ms);
 }
 
+// bounded returns the time since a state began, after one of three words if that is not certain.
+export function bounded({ since, or_earlier: orEarlier, or_later: orLater }, [atLeast, upTo, about]) {
+  if (orEarlier) return `${orLater ? about : atLeast} ${lasted(since)}`;
+  if (!orLater) return lasted(since);
+  const ms = now() - Date.parse(since), unit = [86400e3, 3600e3, 60e3].find(unit => ms >= 2 * unit);
+  return `${upTo} ${unit ? length(Math.ceil(ms / unit) * unit) : lasted(since)}`;
+}
+
 export function ago(at) {
   const ms = now() - Date.parse(at);
   return ms < 10000 ? 'just now' : length(ms) + ' ago';

@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { model, isOutside } from './model.js';
 import { isLost } from './feed.js';
-import { clock, lasted, length, now } from './time.js';
+import { bounded, clock, lasted, length, now } from './time.js';
 import { icon, levelIcon, levelOf, capital, copy, count, fold, sentences, shortened } from './parts.js';
 
 const since = p => p.since && h('span.since',
@@ -44,11 +44,11 @@ function headline(level, text, lines, next) {
 
 // news is the top while clients notice a fault: what is down, then each cause with its remedy.
 function news(brief) {
-  const { verdict: { level, text, since, or_earlier: orEarlier, next, causes = [] }, problems } = model.state;
+  const { verdict: { level, text, since, next, causes = [] }, problems } = model.state;
   const others = problems.filter(p => p.code !== 'service-down' && !causes.some(cause => cause.text === p.text));
   const [shown, more] = shortened('causes', causes, 2, count(causes.length - 2, 'more cause'));
   const lines = shown.map(cause => h('div.cause', h('p', h('span.quiet', 'Cause: '), cause.cause), remedy(cause)));
-  return [level, headline(level, since ? `${text} for ${orEarlier ? 'at least ' : ''}${lasted(since)}` : text, lines, next), more, lesser(others, brief ? 0 : 2)];
+  return [level, headline(level, since ? `${text} for ${bounded(model.state.verdict, ['at least', 'up to', 'about'])}` : text, lines, next), more, lesser(others, brief ? 0 : 2)];
 }
 
 // lesser lists the first problems of some, and offers the rest.
