@@ -28,6 +28,8 @@ type Problem struct {
 	Faults Faults `json:"faults,omitempty"`
 	// Run names the run of a server in which it was found; "": it is about none. It stays on its host.
 	Run string `json:"-"`
+	// Manner is a word or a few for how the backends of a listener fail. Unlike their errors, it changes only with the fault. It stays on its host.
+	Manner string `json:"-"`
 }
 
 // maxArgument is the longest argument in bytes. Hooks and checks can report pages.

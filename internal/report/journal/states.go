@@ -60,6 +60,7 @@ type condition struct {
 	static    bool
 	code      problem.Code // of the worst cause
 	peers     string       // of that cause
+	manner    string       // of that cause
 	at        string       // see [Entry.At]
 	idle      string       // see [Entry.Idle]
 }
@@ -86,6 +87,20 @@ func (c condition) isServed() bool {
 	return c.state == availability.Up || c.state == availability.Degraded
 }
 
+func (c condition) differsAtMostInManner(other condition) bool {
+	c.manner = other.manner
+	return c == other
+}
+
+// mannerLasts is the shortest time between two entries that differ only in their manners.
+const mannerLasts = 2 * time.Second
+
+// isOutdatedBy reports whether a manner needs an entry. These get rarer as the state lasts, so that
+// errors which take turns do not flood the journal.
+func (n noted) isOutdatedBy(manner string, now time.Time) bool {
+	return manner != "" && manner != n.manner && now.Sub(n.changed) >= max(mannerLasts, now.Sub(n.since)/5)
+}
+
 // change is a subject that has got another condition.
 type change struct {
 	availability.Subject
@@ -110,9 +125,13 @@ func (s *States) Update(look Look) []Entry {
 			before.since, before.harmed, before.afterService = look.Time, c.code != "", look.ServedHere[c.Name]
 			before.orEarlier, before.unnoticed = false, 0
 		}
-		if isOld && before.condition == c.condition {
+		goesOn := isOld && before.differsAtMostInManner(c.condition)
+		if goesOn && !before.isOutdatedBy(c.manner, look.Time) {
 			next[c.Subject] = before
 			continue
+		}
+		if goesOn { // the new manner dates from this look, and casts no doubt on the beginning
+			standing.Since, c.cause.NoticedLate, c.cause.BeginsEarly = time.Time{}, false, false
 		}
 		if standing.Vacant && s.tookOver[c.Subject].Sub(standing.Since) > 2*time.Second { // a host has served since that heartbeat
 			standing.Since = time.Time{}
@@ -278,7 +297,7 @@ func changeTo(s availability.Standing, look Look) change {
 			c.cause = p
 		}
 	}
-	c.code, c.peers = c.cause.Code, fmt.Sprint(c.cause.Peers)
+	c.code, c.peers, c.manner = c.cause.Code, fmt.Sprint(c.cause.Peers), c.cause.Manner
 	return c
 }
 
@@ -362,7 +381,7 @@ func (c change) entry(look Look) Entry {
 		words := look.Words(c.cause)
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
 		e.Peers, e.Idle = c.cause.Peers, c.idleHosts
-		e.Late, e.Early = c.cause.NoticedLate, c.cause.BeginsEarly
+		e.Late, e.Early, e.Manner = c.cause.NoticedLate, c.cause.BeginsEarly, c.manner
 	}
 	return e
 }

@@ -108,3 +108,26 @@ func TestProblemReturns(t *testing.T) {
 		}
 	}
 }
+
+// TestBackendsFailInAnotherWay: that gets an entry, and the outage goes on. Ways that take turns get few.
+func TestBackendsFailInAnotherWay(t *testing.T) {
+	front := availability.Standing{Subject: availability.Subject{Kind: availability.Listener, Name: "front"}, State: availability.Down}
+	var s States
+	s.Update(lookAt(1, availability.Standing{Subject: front.Subject, State: availability.Up}, 0))
+	failAt := func(second int, manner string) []Entry {
+		p := problem.NoBackend.With(problem.Backends{Listener: "front", Detail: manner, Since: time.Unix(10, 0)})
+		p.Manner, p.NoticedLate = manner, manner == "silent"
+		return s.Update(lookAt(second, front, 10, p))
+	}
+	failAt(10, "refusing")
+	if got := failAt(15, "silent"); len(got) != 1 || got[0].Manner != "silent" || got[0].Unnoticed != 0 || got[0].Late {
+		t.Errorf("got %+v", got)
+	}
+	entries := 0
+	for second := 16; second < 3600; second++ {
+		entries += len(failAt(second, []string{"refusing", "silent"}[second%2]))
+	}
+	if got := s.Lasting()[0]; entries > 30 || got.From.Unix() != 10 || got.OrEarlier {
+		t.Errorf("%d entries in an hour, and %+v", entries, got)
+	}
+}

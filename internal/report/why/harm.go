@@ -71,6 +71,17 @@ func (r *record) belongsTo(g *harmGroup) bool {
 	return r.from.Sub(latestOne.from) < atOnce
 }
 
+// reasonOf returns the reason of a record. One that goes on in another manner has its length: it can have taken most of the time.
+func (g *harmGroup) reasonOf(r *record) Reason {
+	why := r.reason()
+	why.manner = r.event.Entry.Manner
+	precedes := func(o *record) bool { return o != r && o.subject == r.subject && o.to.Equal(r.from) }
+	if why.manner != "" && slices.ContainsFunc(g.records, precedes) {
+		why.until = r.to
+	}
+	return why
+}
+
 func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 	in := &Incident{span: g.span, node: g.first.event.Node}
 	in.Subjects = slices.SortedFunc(maps.Keys(g.subjects), availability.Subject.Compare)
@@ -81,7 +92,7 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 		periods = append(periods, periodOf(r.subject, r.state, r.span))
 		if !told[r.event] {
 			told[r.event], lines = true, append(lines, r.line())
-			in.add(r.reason())
+			in.add(g.reasonOf(r))
 		}
 	}
 	if restarts := t.unitRestarts(g); len(restarts) > 0 {

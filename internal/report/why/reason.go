@@ -32,6 +32,7 @@ type Reason struct {
 	Detail  string  `json:"detail,omitempty"`
 
 	problem string // the code of the row that Detail has in words
+	manner  string // of that problem
 	again   string // whether it can happen again
 	// beginsEarly reports that clients may have been served for some seconds after Time.
 	beginsEarly bool
@@ -272,7 +273,7 @@ func (s *story) firstAfter(r Reason, is func(*Event) bool) *Event {
 
 // isLike reports whether two reasons differ only in their times and details.
 func (r Reason) isLike(o Reason) bool {
-	if r.problem != o.problem {
+	if r.problem != o.problem || r.manner != o.manner {
 		return false
 	}
 	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed

@@ -273,6 +273,7 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 		Time: at, Event: event, Alias: cmp.Or(v["alias"], s.Alias), Why: v["why"], Reason: v["reason"], Order: cause.Order(v["order"]), Undelivered: v.has("undelivered"), Cut: v.has("cut"),
 		Transition: uint64(v.number("number")), Unnoticed: v.number("unnoticed"), Status: v["status"], Outcome: v["outcome"], Seconds: v.number("took"),
 		Note:     v["note"],
+		Manner:   v["manner"],
 		Isolated: v.has("isolated"),
 		Error:    v["error"], User: v["user"], Keys: strings.Fields(strings.ReplaceAll(v["keys"], ",", "")), Resumed: strings.Fields(v["resumed"]),
 	}
@@ -338,6 +339,7 @@ func TestShortHistoryNamesLastingCause(t *testing.T) {
 	for name, want := range map[string]string{
 		"moved-to-a-host-that-fails": ": root moved it from db-1 to db-2; for most of the time, db-2 served no clients: the client-check of db fails at db-2: NOSCRIPT\n",
 		"one-fault-outlasts-another": " is down; for most of the time, the health check on web-1 failed: connection refused\n",
+		"backends-fail-in-two-ways":  ": connection refused; for most of the time, web-1 served no clients: it has no backend: timed out\n",
 		"lease-without-a-quorum":     "; for most of the time, no failover for ",
 		"database-moved":             ": root moved it from db-1 to db-2\n",
 	} {

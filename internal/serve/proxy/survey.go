@@ -210,7 +210,30 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	}).AfterConnect(first.failure)
 	p.NoticedLate = len(v.absent) == 0 || first.isInferred // the hosts of a service have failed some checks before they left
 	p.BeginsEarly = first.isInferred
+	if row.Code == problem.NoBackend.Code {
+		p.Manner = v.manner()
+	}
 	return p
+}
+
+// manner returns in which ways the backends fail; see [problem.Problem.Manner].
+func (v *survey) manner() string {
+	var all []string
+	for _, a := range v.absent {
+		switch {
+		case a.cause == doesNotResolve:
+			all = append(all, "unresolved")
+		case a.cause != failsChecks:
+		case isUnanswered(a.failure):
+			all = append(all, "silent")
+		case errors.Is(a.failure, syscall.ECONNREFUSED):
+			all = append(all, "refusing")
+		default:
+			all = append(all, "failing")
+		}
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), " ")
 }
 
 // unresolvedBackends returns by the name of a backend why its latest lookup has failed.
