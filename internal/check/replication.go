@@ -50,8 +50,6 @@ func (r replication) checkRole(ctx context.Context, role string, maxLag any) err
 		return nil
 	case !r.isReplica && r.stopped != "":
 		return errors.New(r.stopped)
-	case role == "master" && r.isReplica && r.stopped != "":
-		return fmt.Errorf("%s, %v", name, ErrReplica) // but no working one
 	case role == "master" && r.isReplica:
 		return fmt.Errorf("%s, %w", name, ErrReplica)
 	case role == "master" && !r.writable:

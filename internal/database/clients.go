@@ -92,7 +92,7 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	c = c.Of(s)
 	c.run = s.RunID
 	c.working = c.working.after(s.Clients.Active > s.Clients.Waiting, now)
-	if c.hasCommitted(s) && (s.Writable || c.servesReaders(now)) {
+	if c.getsOn(s, now) {
 		c.stuck = streak{}
 	}
 	clients, isFull := s.Clients, s.Clients.Full != ""
@@ -123,6 +123,15 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	staysIdle := isFull && c.idle.lasts(c.idleAt) && now.Sub(c.idleAt) < threePolls // one busy poll does not end an outage
 	c.idle = c.idle.after(c.Refusal != "" && (isIdle || staysIdle), now)
 	return c
+}
+
+// getsOn reports whether some clients have been served since the poll before. A replica that replays short locks, one after
+// the other, can have all its clients waiting at each poll.
+func (c Congestion) getsOn(s Status, now time.Time) bool {
+	if s.Writable {
+		return c.hasCommitted(s)
+	}
+	return c.servesReaders(now) || c.hasCommitted(s) && s.Clients.LongestWait < noticeableWait
 }
 
 func (c Congestion) hasCommitted(s Status) bool {

@@ -71,14 +71,16 @@ func TestCongestion(t *testing.T) {
 // own clients wait. The letters are those of TestCongestion.
 func TestLockOnReplica(t *testing.T) {
 	var (
-		calm = Clients{Connected: 20, Active: 5}
-		all  = Clients{Connected: 20, Active: 20, Waiting: 20, LongestWait: 2 * time.Second}
-		most = Clients{Connected: 20, Active: 20, Waiting: 19, LongestWait: 2 * time.Second}
+		calm  = Clients{Connected: 20, Active: 5}
+		all   = Clients{Connected: 20, Active: 20, Waiting: 20, LongestWait: 2 * time.Second}
+		most  = Clients{Connected: 20, Active: 20, Waiting: 19, LongestWait: 2 * time.Second}
+		brief = Clients{Connected: 3, Active: 3, Waiting: 3, LongestWait: 50 * time.Millisecond}
 	)
 	for name, test := range map[string]struct {
 		polls []Clients
 		want  string
 	}{
+		"short locks follow each other":     {[]Clients{brief, brief, brief, brief}, "...."},
 		"all wait until the lock ends":      {[]Clients{all, all, all, all, all, calm}, "..LLL."},
 		"others read":                       {[]Clients{most, most, most, most, calm}, "..ll."},
 		"a new client has yet to wait":      {[]Clients{all, all, all, most, all, most, all}, "..LLLLL"},

@@ -77,8 +77,9 @@ const lastAnnouncement = 6 * time.Second
 
 // unheardTakeover returns when a host took an alias while it was cut off. Clients have missed its first announcements. The manual states this limit.
 func (m *mishap) unheardTakeover(alias string, changes []addressChange) (at time.Time, found bool) {
+	isMute := m.network && m.reach == reachesHost && !m.doubtful && !m.deafens && !m.takesClient
 	for _, c := range changes {
-		if m.network && !m.doubtful && c.added && c.alias.name == alias && c.host == m.host.name && c.at.After(m.began) && c.at.Before(m.ended) {
+		if isMute && c.added && c.alias.name == alias && c.host == m.host.name && c.at.After(m.began) && c.at.Before(m.ended) {
 			return c.at, true
 		}
 	}

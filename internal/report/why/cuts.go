@@ -63,10 +63,11 @@ func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
 }
 
 // heardAgainBeside returns when witnesses heard a host again that was cut off at a time, if its rival was cut off
-// from then on. How long that rival missed the host then says nothing about it.
+// then, too, and for longer. How long that rival missed the host then says nothing about it.
 func (t *timeline) heardAgainBeside(host, rival netip.Addr, at time.Time) (back time.Time, isProved bool) {
 	for _, cut := range t.cuts(host, span{at, at}) {
-		if cut.by != rival && t.cuts(rival, span{cut.to, cut.to.Add(heardLately)}) != nil {
+		outlasts := func(ofRival *miss) bool { return ofRival.to.After(cut.to) }
+		if cut.by != rival && slices.ContainsFunc(t.cuts(rival, span{at, at}), outlasts) {
 			back = latest(back, cut.to)
 		}
 	}

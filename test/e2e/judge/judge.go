@@ -219,7 +219,7 @@ func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool
 				continue
 			}
 		case Paused:
-			if b.length() > shortest && c.Unknown < b.length()-moment {
+			if b.length() > shortest && c.Unknown < max(shortest, b.length()-moment) {
 				continue
 			}
 		case NoDaemon:
