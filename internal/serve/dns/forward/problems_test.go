@@ -146,6 +146,44 @@ func TestSuffixWithoutUpstream(t *testing.T) {
 	})
 }
 
+// TestCorrectedSuffix: what an upstream has said about a suffix ends with the reload that takes this suffix from it.
+func TestCorrectedSuffix(t *testing.T) {
+	onlyPartner := func(q *dns.Msg, respond func(*dns.Msg)) error {
+		if dns.IsSubDomain("partner.org.", q.Question[0].Name) {
+			return responds(dns.RcodeSuccess)(q, respond)
+		}
+		return responds(dns.RcodeRefused)(q, respond)
+	}
+	for _, c := range []struct {
+		second behavior
+		suffix string
+		want   []string
+	}{
+		{onlyPartner, "partner.org", nil},
+		{onlyPartner, "org", []string{"upstream-rejects", "no-names-below names below org"}},
+		{silent, "partner.org", []string{"no-upstream", "no-names-below names below partner.org"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHarness(t, false, responds(dns.RcodeSuccess), c.second)
+			reload := func(suffix string) {
+				resolvers := dnstest.Resolvers(netip.MustParseAddrPort("10.0.0.1:53"), netip.MustParseAddrPort("10.0.0.2:53"))
+				resolvers[1].Suffix = suffix
+				h.routes = h.Route(resolvers, false, h.routes)
+			}
+			unresolved := func() []problem.Problem { return h.Unresolved(h.routes) }
+			all := func() []problem.Problem { return append(h.Problems(), unresolved()...) }
+			reload("org")
+			h.ask("www.example.org.")
+			h.look()
+			problemtest.Want(t, unresolved, "no-names-below names below org")
+			reload(c.suffix)
+			problemtest.Want(t, all, c.want...)
+			h.look()
+			problemtest.Want(t, all, c.want...)
+		})
+	}
+}
+
 // TestRefusalIsNoTimeout: the problem says of each upstream how it fails.
 func TestRefusalIsNoTimeout(t *testing.T) {
 	for _, c := range []struct {

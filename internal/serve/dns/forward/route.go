@@ -101,6 +101,11 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 		}
 	}
 	f.upstreams = upstreams
+	for _, u := range upstreams {
+		if u.home != nil && !slices.Contains(lists[u.home.suffix], u) {
+			u.leaveHome(f.now())
+		}
+	}
 	for _, suffix := range suffixes {
 		g := &group{suffix: suffix, upstreams: lists[suffix], hedgeTokens: maxHedgeTokens}
 		i := slices.IndexFunc(old, func(o *group) bool {
@@ -126,6 +131,16 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 	}
 	f.groups = routes.all()
 	return routes
+}
+
+// leaveHome forgets what an upstream has done with the names of a suffix that it no longer has: it may serve
+// its other names well. Whether it responds at all does not depend on names, so that stays.
+func (u *upstream) leaveHome(now int64) {
+	u.home = nil
+	u.doubts = doubts{wasDown: u.doubts.wasDown}
+	u.answered.n, u.hasAnswered = 0, false
+	u.health.loopUntil, u.loop = 0, loopSchedule{}
+	u.streamFailures.end(now)
 }
 
 func (f *Forwarder) newUpstream(r config.Resolver) *upstream {
