@@ -60,7 +60,8 @@ type Row struct {
 	Lingers time.Duration `json:"-"`
 	// NoticedLate is for faults that harm clients for seconds before anything shows them. Their length is a lower bound.
 	NoticedLate bool `json:"-"`
-	// EndsLate is for faults whose end shows only seconds later. Their length is an upper bound.
+	// EndsLate is for faults whose end shows only seconds later: with the next test, after a quiet time, or by Lasts or Lingers.
+	// Their length is an upper bound, and with NoticedLate no bound at all.
 	EndsLate bool `json:"-"`
 	// BeginsEarly is for faults that count from a first sign, although clients can be served for some seconds after it.
 	BeginsEarly bool `json:"-"`

@@ -48,7 +48,7 @@ var (
 			"no strangers are in it. With that key, refusing other clients is intended.",
 	})
 	LockedOut = Define[Lockout](Row{
-		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second,
+		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, EndsLate: true,
 		Title: "since a change of {key}, {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
 		Remedy: "Correct {key} in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
 	})
@@ -71,12 +71,12 @@ var (
 	NoNamesByErrors = NoNames.If("a query gets an error", Row{Reason: "{errors}", Remedy: NoNames.Remedy + ifRefused})
 	NoNamesYet      = NoNames.If("the server responds again, but with errors", Row{Reason: "{errors}", Remedy: lookAtUpstream})
 	NoNamesBelow    = Define[Suffix](Row{
-		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
+		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
 		Remedy: "Look at these servers and the network to them, or correct resolver in the file.",
 	})
 	QueriesFail = Define[FailedQueries](Row{
-		Code: "queries-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
+		Code: "queries-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "some DNS queries fail on {host}, because {upstreams} answers only at times",
 		Reason: "{failed} of the last {forwarded} forwarded queries got an error",
 		Remedy: "Look at the load of that server, and for packet loss or a rate limit on the way to it. With another server under resolver in the file, clients notice less.",
@@ -98,7 +98,7 @@ var (
 		Remedy: "Check that TCP to that address and port is allowed, on that server and on the way to it.",
 	})
 	NamesLost = Define[LostNames](Row{
-		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared,
+		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
 		Title: "clients ask {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",
 		Remedy: "Restore the names there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
 			"If that was intended, correct these clients. This warning ends a day after the change, or with a restart of the daemon.",
@@ -122,28 +122,28 @@ var (
 			"If it is intended, give {alias} a health-check in the file there that tests {static}.",
 	})
 	UpstreamRejects = Define[Upstream](Row{
-		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
+		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it answers each query with {response}",
 		Remedy: "Allow recursion for {host} on that server, and check that it reaches its own upstreams and can validate DNSSEC: see its log. Or correct resolver in the file.",
 	})
 	UpstreamLoop = Define[Upstream](Row{
-		Code: "upstream-loop", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
+		Code: "upstream-loop", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it sends the queries back, which is a forwarding loop",
 		Remedy: "Correct where that server forwards to, or remove it from resolver in the file.",
 	})
 	UpstreamTLS = Define[UpstreamFailure](Row{
-		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
+		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
 		Title: "no TLS connection from {host} to the DNS server {upstream}", Reason: "{error}",
 		Remedy: "Repair the certificate of that server, or correct its port and name under resolver in the file. " +
 			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo",
 	})
 	DNSOverload = Define[Detail](Row{
-		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute,
+		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute, EndsLate: true,
 		Title: "the DNS server of {host} turns clients away", Reason: "{detail}",
 		Remedy: "Look for a client that floods it, and for a slow upstream. The log there names clients: journalctl -u murakumo",
 	})
 	RateLimited = Define[Excess](Row{
-		Code: "rate-limited", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: lastDrop,
+		Code: "rate-limited", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, EndsLate: true,
 		Title: "the DNS server of {host} drops responses above rate-limit", Reason: "the network of {client} asks for the same more than {limit} times a second",
 		Remedy: "If these are your clients, raise rate-limit in the file there, and reload. " +
 			"If the address is forged, the limit does its job: close the port to strangers if you can.",
@@ -290,23 +290,23 @@ var (
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})
 	ClientsReset = Define[Listener](Row{
-		Code: "clients-reset", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, NoticedLate: true,
+		Code: "clients-reset", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, NoticedLate: true, EndsLate: true,
 		Title: "the listener {listener} on {host} resets some of its clients", Reason: "its backends accept connections only at times",
 		Remedy: "Look at the load of the backends, and for packet loss or a limit on the way to them." + seeProxies,
 	})
 	SessionsCut = Define[Listener](Row{
-		Code: "sessions-cut", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop,
+		Code: "sessions-cut", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, EndsLate: true,
 		Title: "the listener {listener} on {host} ends UDP sessions before their first reply", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for a flood. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})
 	ListenerStarved = Define[Listener](Row{
-		Code: "listener-starved", Kind: KindListener, Severity: Critical, Clients: SomeClients, Lasts: 15 * time.Second,
+		Code: "listener-starved", Kind: KindListener, Severity: Critical, Clients: SomeClients, Lasts: 15 * time.Second, EndsLate: true,
 		Explains: []Code{NoBackend.Code, BackendOut.Code, BackendUnresolved.Code, NoTCP.Code, WorkingDir.Code, NoUpstream.Code, NoNames.Code, NoticesWait.Code},
 		Title:    "the listener {listener} on {host} is out of file descriptors or memory", Reason: "{detail}",
 		Remedy: "Raise LimitNOFILE in the unit of the daemon, or lower max-conns.",
 	})
 	NoProxyHeader = Define[Listener](Row{
-		Code: "no-proxy-header", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: 15 * time.Second,
+		Code: "no-proxy-header", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: 15 * time.Second, EndsLate: true,
 		Title: "the listener {listener} on {host} resets clients that send no PROXY header", Reason: "{detail}",
 		Remedy: "Let accept-proxy-from have only the load balancers in front, and let those send the header. Then reload.",
 	})

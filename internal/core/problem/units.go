@@ -50,7 +50,7 @@ var (
 	})
 	// UnitKeepsDying follows UnitDown in a crash loop. It is left out while a client check succeeds.
 	UnitKeepsDying = Define[Unit](Row{
-		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
+		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true, EndsLate: true,
 		Title: "the unit {unit} of {alias} keeps dying on {host}", Reason: "it runs again, but not yet for longer than the last time",
 		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnitLog,
 	})

@@ -117,7 +117,6 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 	}
 	in.AtMost = in.AtMost || g.first.event.Entry.Static // it begins with the last good check
 	if row.Lasts > 0 {
-		in.AtMost = true
 		in.Again = append(in.Again, fmt.Sprintf("This problem counts until no client has met it for %s", exactly(row.Lasts)))
 	}
 	if g.first.subject.Kind == availability.Service {

@@ -169,7 +169,7 @@ func (s *story) bringUpToDate(o *outage) {
 func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	o := &outage{span: span{before.to, next.from}, reasons: before.reasonsUntil(earliest(next.from, s.now)), next: next.by}
 	o.unsure = before.by.unwatched && before.to.Equal(before.by.to) || next.by != nil && next.by.found && next.from.Equal(next.by.from)
-	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next) || o.reasons[0].isSampled || o.reasons[0].row().EndsLate
+	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next) || o.reasons[0].isSampled || before.resumesLate(next)
 	wasServed := before.end.isSampled && before.to.After(before.from) // a check has passed while that host served
 	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < time.Second && all[n].goesOnWith(o, s.now) {
 		o.from, o.reasons = all[n].from, append(all[n].reasons, o.reasons...)
@@ -177,6 +177,14 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 		all = all[:n]
 	}
 	return append(all, o)
+}
+
+// resumesLate reports whether a problem that can end late has kept the host from serving before the next service.
+// As the last cause it has dated the end. As an earlier one it can hide a time in which clients were served.
+func (by service) resumesLate(next service) bool {
+	return by.end.row().EndsLate || slices.ContainsFunc(by.lapses, func(l *lapse) bool {
+		return l.from.Before(next.from) && l.why.row().EndsLate
+	})
 }
 
 // endsForOneLook reports whether the host went on after it had once found that no client could reach it.
