@@ -31,6 +31,10 @@ func (s State) Health() error {
 		return s.outageError()
 	case !s.Polls.HasStatus:
 		return s.Wait.errOr("the database was not looked at yet")
+	case s.Server.RepairIncomplete && s.Task.Kind == Repairing:
+		return errors.New("a repair of the data is running")
+	case s.Server.RepairIncomplete && s.Task.Kind == Copying:
+		return errors.New("a copy of the data is running")
 	case s.Server.RepairIncomplete && s.Server.Unready.Any():
 		return s.Server.NoCopy()
 	case s.Phase == NeedsOperator, s.Server.RepairIncomplete:

@@ -87,3 +87,18 @@ func TestHealthOfServerThatIsNotUp(t *testing.T) {
 		}
 	}
 }
+
+// The server shows the same mark while a repair runs, and after one that was interrupted.
+func TestHealthDuringRepair(t *testing.T) {
+	for task, want := range map[TaskKind]string{
+		Repairing: "a repair of the data is running",
+		Copying:   "a copy of the data is running",
+		0:         "a repair of the data was not completed",
+	} {
+		s := State{Polls: PollState{HasStatus: true}, Server: database.Status{RepairIncomplete: true}}
+		s.Task.Kind = task
+		if err := s.Health(); err == nil || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}

@@ -52,7 +52,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 		own := slices.DeleteFunc(found, func(p problem.Problem) bool {
 			return cmp.Or(p.Host, self) != self || c.isAboutDead(ctx, p)
 		})
-		later := checkErrors.Update(own, func() []journal.Entry { return c.Journal.Recent(maxRecent) })
+		later := checkErrors.Update(own, time.Now(), func() []journal.Entry { return c.Journal.Recent(maxRecent) })
 		c.noteTroubles(own)
 		for _, e := range later {
 			c.Journal.Add(e)

@@ -66,7 +66,7 @@ const (
 	// UnitRestarted says that the unit in Note runs again after a restart that the daemon has not ordered.
 	UnitRestarted Event = "unit-restarted"
 
-	// The check fails with another Error than its entry Unhealthy has, or has never passed. Each failure has one such entry at most.
+	// The check fails with another Error than the entry before has, or has never passed.
 	StillUnhealthy Event = "still-unhealthy"
 
 	// Peer became active for Alias or no longer is, healthy or unhealthy: Status is the event of its own journal, which may be lost with it.

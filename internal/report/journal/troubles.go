@@ -101,26 +101,48 @@ func ServerEnding(p problem.Problem) Entry {
 
 // CheckErrors finds the errors of checks that no entry [Unhealthy] has. Its zero value is ready.
 type CheckErrors struct {
-	failing map[string]bool // at the look before
+	failing map[string]failure // by alias, at the look before
+}
+
+// failure is a time in which a check fails.
+type failure struct {
+	began time.Time // when a look first saw it
+	// latest is its latest entry. The recent entries of a busy journal soon lack it.
+	latest Entry
+}
+
+// isNews reports whether an error needs an entry. The pause after an entry grows with the failure, so an error
+// that differs each time takes about 50 entries on its first day, and 4 on the second.
+func (f failure) isNews(err string, now time.Time) bool {
+	if f.latest.Event == Healthy || err == "" || withoutNumbers(err) == withoutNumbers(f.latest.Error) {
+		return false
+	}
+	return f.latest.Event != StillUnhealthy || now.Sub(f.latest.Time) >= f.latest.Time.Sub(f.began)/5
 }
 
 // Update returns the entries [StillUnhealthy] for the problems of a look. The first error is often only a
 // timeout, and a later one has the cause. A check that has never passed has no first entry at all. recent
 // returns the latest entries.
-func (c *CheckErrors) Update(all []problem.Problem, recent func() []Entry) (entries []Entry) {
+func (c *CheckErrors) Update(all []problem.Problem, now time.Time, recent func() []Entry) (entries []Entry) {
 	before := c.failing
-	c.failing = map[string]bool{}
+	c.failing = map[string]failure{}
 	latest := sync.OnceValue(func() map[string]Entry { return latestHealth(recent()) })
 	for _, p := range all {
 		if p.Code != problem.CheckFails.Code {
 			continue
 		}
-		c.failing[p.Alias] = true
-		first, now := latest()[p.Alias], clipText(p.Arguments["detail"])
-		hasChanged := first.Event == Unhealthy && withoutNumbers(now) != withoutNumbers(first.Error)
-		if neverPassed := first.Event == "" && !before[p.Alias]; now != "" && (hasChanged || neverPassed) {
-			entries = append(entries, Entry{Event: StillUnhealthy, Alias: p.Alias, Error: now})
+		f, isKnown := before[p.Alias]
+		if e, found := latest()[p.Alias]; found {
+			f.latest = e
 		}
+		if !isKnown || f.latest.Event == Unhealthy {
+			f.began = now
+		}
+		if err := clipText(p.Arguments["detail"]); f.isNews(err, now) {
+			f.latest = Entry{Time: now, Event: StillUnhealthy, Alias: p.Alias, Error: err}
+			entries = append(entries, f.latest)
+		}
+		c.failing[p.Alias] = f
 	}
 	return entries
 }

@@ -56,9 +56,9 @@ func TestLaterErrors(t *testing.T) {
 	for _, c := range []struct {
 		found string
 		want  int
-	}{{"no response after 998 ms", 0}, {"permission denied", 1}, {"a third error", 0}} {
+	}{{"no response after 998 ms", 0}, {"permission denied", 1}, {"permission denied", 0}, {"a third error", 1}} {
 		fails := problem.CheckFails.With(problem.AliasDetail{Alias: "db", Detail: c.found})
-		entries := errs.Update([]problem.Problem{fails}, func() []Entry { return j.Recent(10) })
+		entries := errs.Update([]problem.Problem{fails}, time.Now(), func() []Entry { return j.Recent(10) })
 		if len(entries) != c.want {
 			t.Errorf("%s: %+v", c.found, entries)
 		}
@@ -68,13 +68,26 @@ func TestLaterErrors(t *testing.T) {
 	}
 }
 
+// An error that differs at each look does not fill the journal.
+func TestRestlessError(t *testing.T) {
+	var errs CheckErrors
+	written := 0
+	for look := range 24 * 60 * 12 {
+		fails := problem.CheckFails.With(problem.AliasDetail{Alias: "db", Detail: strings.Repeat("x", 1+look%400)})
+		written += len(errs.Update([]problem.Problem{fails}, time.Unix(int64(5*look), 0), func() []Entry { return nil }))
+	}
+	if written < 40 || written > 60 {
+		t.Errorf("%d entries in a day", written)
+	}
+}
+
 // TestFirstError: a check that fails from the start gets one entry, also if the latest entries no longer have it.
 func TestFirstError(t *testing.T) {
 	var errs CheckErrors
 	fails := []problem.Problem{problem.CheckFails.With(problem.AliasDetail{Alias: "db", Detail: "connection refused"})}
 	recent := func() []Entry { return []Entry{{Event: Healthy, Alias: "db"}, {Event: Started}} }
 	for look, want := range []int{1, 0, 0} {
-		if entries := errs.Update(fails, recent); len(entries) != want {
+		if entries := errs.Update(fails, time.Now(), recent); len(entries) != want {
 			t.Errorf("look %d: %+v", look, entries)
 		}
 	}

@@ -52,7 +52,8 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	}
 	own := selected(during(t.events[p.Alias], span{to: p.to}), func(e *Event) bool { return slices.Contains(p.hosts, e.Node) })
 	if e := last(own, isHealth); e != nil && e.is(journal.Unhealthy) {
-		return with("It was no longer seen at "+at+", but the health check on "+e.Name+" failed then", e.Entry.Error)
+		then := last(own, func(l *Event) bool { return l.Node == e.Node && l.is(journal.Unhealthy, journal.StillUnhealthy) })
+		return with("It was no longer seen at "+at+", but the health check on "+e.Name+" failed then", then.Entry.Error)
 	}
 	isRelease := func(e *Event) bool { return e.is(journal.Inactive) && p.endsAround(e.Time) }
 	if e := last(own, isRelease); e != nil {

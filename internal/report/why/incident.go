@@ -148,11 +148,11 @@ func (in *Incident) add(reasons ...Reason) {
 
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	delays := s.detailed(o, s.delays(o))
-	in := s.newIncident(o.span, slices.Concat(o.reasons, s.departures(o), delays, s.heldBack(o))...)
+	in := s.newIncident(o.span, slices.Concat(s.withLaterErrors(o), s.departures(o), delays, s.heldBack(o))...)
 	for _, part := range o.unseen {
 		in.Again = append(in.Again, s.unseenText(part))
 	}
-	if e := s.laterError(o); e != nil {
+	if e := s.secondError(o); e != nil {
 		in.Again = append(in.Again, fmt.Sprintf("At %s, the health check on %s found: %s", s.clock(e.Time), e.Name, withoutStop(e.Entry.Error)))
 	}
 	if o.unsure {

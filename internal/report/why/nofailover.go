@@ -43,7 +43,11 @@ func (s *story) middle(o *outage) time.Time { return o.from.Add(o.length(s.now) 
 func (s *story) addHindrances(in *Incident, o *outage) {
 	for _, h := range s.hindrances(o) {
 		if i := slices.IndexFunc(in.Reasons, h.isLike); i >= 0 && h.Seconds > in.Reasons[i].Seconds {
-			in.Reasons[i].Time, in.Reasons[i].Seconds = h.Time, h.Seconds
+			wait := &in.Reasons[i]
+			wait.Time, wait.Seconds = h.Time, h.Seconds
+			if h.Code == waitHealth {
+				wait.Detail, wait.firstError, wait.laterError = h.Detail, h.firstError, h.laterError
+			}
 		}
 		s.because(in, h)
 	}
@@ -68,7 +72,8 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 			add(waitOrder, when, order)
 		}
 		if e := s.failedCheckOn(c.Address, at); e != nil {
-			add(waitHealth, span{e.Time, s.nextOn(c.Address, at, isHealth)}, e.Entry.Error)
+			add(waitHealth, span{e.Time, s.nextOn(c.Address, at, isHealth)}, "")
+			s.addErrors(&all[len(all)-1], e)
 		}
 	}
 	return all
@@ -175,33 +180,16 @@ func isHealth(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) }
 
 // failedCheckOn returns the failure of the check that lasted on a host at a time, or nil.
 func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
-	ofDaemon := func(kinds ...journal.Event) *Event { // the first result of the next one has no entry if it passes
-		return s.lastOn(host, at, func(e *Event) bool { return e.is(kinds...) && (e.run.has(at) || e.run.back.After(at)) })
+	ofDaemon := selected(during(s.events, span{to: at}), func(e *Event) bool { // the first result of the next one has no entry if it passes
+		return e.Node == host && (isHealth(e) || e.is(journal.StillUnhealthy)) && (e.run.has(at) || e.run.back.After(at))
+	})
+	switch e := last(ofDaemon, isHealth); {
+	case e != nil && e.is(journal.Unhealthy):
+		return e
+	case e == nil && len(ofDaemon) > 0: // it has never passed
+		return ofDaemon[0]
 	}
-	e := cmp.Or(ofDaemon(journal.Healthy, journal.Unhealthy), ofDaemon(journal.StillUnhealthy))
-	if e == nil || e.is(journal.Healthy) {
-		return nil
-	}
-	return e
-}
-
-// laterError returns what the failed check that has begun an outage has found after its first error, or nil.
-func (s *story) laterError(o *outage) *Event {
-	r := o.reasons[0]
-	if r.Code != CheckFailed {
-		return nil
-	}
-	failed := s.nextOn(r.Node, r.Time.Add(-1), func(e *Event) bool { return e.is(journal.Unhealthy) })
-	if failed.After(o.to) { // a check that has never passed has no such entry
-		return nil
-	}
-	return s.errorAfter(r.Node, failed)
-}
-
-// errorAfter returns what a check that failed at a time has found later in that failure, or nil.
-func (s *story) errorAfter(host netip.Addr, failed time.Time) *Event {
-	failing := span{failed, s.nextOn(host, failed, func(e *Event) bool { return isHealth(e) || e.is(journal.Started) })}
-	return last(during(s.events, failing), func(e *Event) bool { return e.Node == host && e.is(journal.StillUnhealthy) })
+	return nil
 }
 
 // detailed returns the delays of an outage with what other entries say about them: the error of a
@@ -213,7 +201,7 @@ func (s *story) detailed(o *outage, delays []Reason) []Reason {
 		}
 		e := s.failedCheckOn(r.Node, r.Time.Add(seconds(r.Seconds/2)))
 		if e != nil {
-			delays[i].Detail = cmp.Or(s.errorAfter(e.Node, e.Time), e).Entry.Error
+			s.addErrors(&delays[i], e)
 		}
 		delays[i].isRecovery = e == nil || o.isCausedBy(r.Node)
 	}

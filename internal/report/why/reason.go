@@ -32,6 +32,8 @@ type Reason struct {
 	Detail  string  `json:"detail,omitempty"`
 
 	problem string // the code of the row that Detail has in words
+	// firstError and laterError are those of a check. If it has found both, they are told in place of Detail.
+	firstError, laterError string
 	manner  string // of that problem
 	again   string // whether it can happen again
 	// beginsEarly reports that clients may have been served for some seconds after Time.
@@ -204,6 +206,9 @@ func (t *timeline) short(r Reason) string {
 func (t *timeline) long(r Reason) string {
 	if w, known := words[r.Code]; !known || strings.Contains(w.text, "{detail}") {
 		return t.short(r)
+	}
+	if r.laterError != "" {
+		return t.short(r) + ": at first: " + withoutStop(r.firstError) + "; later: " + r.laterError
 	}
 	return with(t.short(r), r.Detail)
 }

@@ -339,8 +339,9 @@ func (s *story) reasonOf(r *record) Reason {
 		why.Code, why.Detail = Unserved, before.event.Entry.Why
 	} else if e := last(during(s.events, span{r.from, r.from}.widened(lookInterval)), isUnplugged); e != nil {
 		why.Code, why.Detail = Unserved, e.Entry.Why
-	} else if e := last(during(s.events, span{r.from.Add(-lookDelay), r.to}), hasNeverPassed); e != nil {
-		why.Code, why.Detail = CheckFailed, e.Entry.Error
+	} else if errs := selected(during(s.events, span{r.from.Add(-lookDelay), r.to}), hasNeverPassed); len(errs) > 0 {
+		why.Code, why.Detail = CheckFailed, errs[0].Entry.Error
+		why.firstError, why.laterError = s.errorsDuring(errs[0], r.span)
 	}
 	return why
 }
