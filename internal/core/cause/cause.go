@@ -134,6 +134,7 @@ var (
 	WaitLease      = define("wait-lease", "the lease")
 	WaitRounds     = define("wait-rounds", "the rounds of activity-check")
 	WaitData       = define("wait-data", "the data of {node}")
+	WaitCommit     = define("wait-commit", "the first commit after its promotion, which replicas confirm if they follow in time")
 )
 
 // By returns the cause with the other node.

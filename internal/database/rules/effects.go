@@ -2,6 +2,7 @@ package rules
 
 import (
 	"net/netip"
+	"time"
 
 	"murakumo/internal/database"
 )
@@ -59,6 +60,8 @@ type (
 		Err          error
 		// Yield reports that another host should try first.
 		Yield bool
+		// CommitWait is how long a Take has waited for the first commit after the promotion. It is only for reports.
+		CommitWait time.Duration
 	}
 	// RetryDuty makes a duty that is still active repeat its transition, and so send Take again.
 	RetryDuty struct{}

@@ -86,7 +86,7 @@ func (s *step) leadInPause() {
 		s.assumeServerDown()
 		s.becomeReplica(Outcome{Err: failure})
 	case s.Lease.CallerWaits:
-		s.reportSuccess()
+		s.reportSuccess(0)
 	case s.isIdle() && s.commitsAloneUnrecorded():
 		s.recordCommitsAlone()
 	}
@@ -107,9 +107,9 @@ func (s *step) primaryFault() error {
 }
 
 // reportSuccess ends the wait of the sender of Take.
-func (s *step) reportSuccess() {
+func (s *step) reportSuccess(commitWait time.Duration) {
 	s.Lease.CallerWaits = false
-	s.emit(Outcome{})
+	s.emit(Outcome{CommitWait: commitWait})
 }
 
 // isStopDue reports whether a delayed planned stop should begin now.
@@ -215,7 +215,7 @@ func (s *step) commitTested(kind TaskKind, err error) {
 		s.AsPrimary.UnconfirmedSince = time.Time{}
 	}
 	if isFirst && s.Lease.CallerWaits {
-		s.reportSuccess()
+		s.reportSuccess(s.sincePromotion())
 	}
 	t := s.Lease.Topology
 	if kind == SettlingSyncGroup && err == nil && s.AsPrimary.SyncGroup.WaitsLike(t.newest()) {

@@ -83,3 +83,11 @@ func (s *step) noteUndonePromotion() {
 		s.Process.UndonePromotions++
 	}
 }
+
+// sincePromotion returns how long ago this daemon has promoted the server, or 0 if it has not.
+func (s *step) sincePromotion() time.Duration {
+	if s.AsPrimary.PromotedAt.IsZero() {
+		return 0
+	}
+	return s.now.Sub(s.AsPrimary.PromotedAt)
+}

@@ -253,6 +253,8 @@ type PrimaryState struct {
 	// UnconfirmedSince is the time of the promotion until commits are confirmed, and then zero. It is
 	// only for reports.
 	UnconfirmedSince time.Time
+	// PromotedAt is zero if this daemon has found the server as the primary. It is only for reports.
+	PromotedAt time.Time
 	// Silent are the replicas of the newest sync group that do not stream.
 	Silent []silence
 	// Newcomers are the streaming replicas that wait for their admission to that group.

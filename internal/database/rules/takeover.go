@@ -339,5 +339,5 @@ func (s *step) promoted(err error) {
 	s.Server.Writable = true
 	s.Server.Replicas = nil
 	s.becomePrimary(s.Lease.Topology.newest())
-	s.AsPrimary.UnconfirmedSince = s.now
+	s.AsPrimary.UnconfirmedSince, s.AsPrimary.PromotedAt = s.now, s.now
 }

@@ -121,3 +121,12 @@ func TestFailingGroupChangeIsOneOutage(t *testing.T) {
 		t.Errorf("after the change, the outage is %q", got)
 	}
 }
+
+// The virtual IP waits for the first commit, so the history needs that time.
+func TestOutcomeHasTheWaitForTheFirstCommit(t *testing.T) {
+	n := promotedAgain(t)
+	_, effects := Step(Config{Self: addrOf(0), Synchronous: 1}, n.State, n.now.Add(4*time.Second), n.at, n.done(TaskDone{}))
+	if !slices.ContainsFunc(effects, func(e Effect) bool { o, _ := e.(Outcome); return o.CommitWait == 4*time.Second }) {
+		t.Errorf("effects %+v", effects)
+	}
+}

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"sync"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/database/rules"
+	"murakumo/internal/report/journal"
 )
 
 // This file runs the transitions of a duty through the database. The hook of a transition runs when
@@ -73,6 +75,9 @@ func (t *transitions) finish(outcome rules.Outcome) {
 	case outcome.Err != nil:
 		t.duty.driver.Failed(e.Number, outcome.Err, outcome.Yield)
 	default:
+		if outcome.CommitWait >= shortestWait {
+			t.Journal.Add(journal.Entry{Event: journal.Waited, Alias: t.name, Cause: cause.WaitCommit, Seconds: outcome.CommitWait.Seconds()})
+		}
 		t.duty.enqueue(e.Transition)
 	}
 	if allowExit != nil { // only now, so that the daemon also waits for the hook

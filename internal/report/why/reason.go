@@ -34,8 +34,8 @@ type Reason struct {
 	problem string // the code of the row that Detail has in words
 	// firstError and laterError are those of a check. If it has found both, they are told in place of Detail.
 	firstError, laterError string
-	manner  string // of that problem
-	again   string // whether it can happen again
+	manner                 string // of that problem
+	again                  string // whether it can happen again
 	// beginsEarly reports that clients may have been served for some seconds after Time.
 	beginsEarly bool
 	// until is the end of the lapse in which it kept a host from serving. It is zero for what only began an outage.
