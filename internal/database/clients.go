@@ -131,7 +131,8 @@ func (c Congestion) getsOn(s Status, now time.Time) bool {
 	if s.Writable {
 		return c.hasCommitted(s)
 	}
-	return c.servesReaders(now) || c.hasCommitted(s) && s.Clients.LongestWait < noticeableWait
+	replaysShortLocks := c.hasCommitted(s) && s.Clients.LongestWait < noticeableWait && !c.stuck.lasts(c.polledAt)
+	return c.servesReaders(now) || replaysShortLocks
 }
 
 func (c Congestion) hasCommitted(s Status) bool {

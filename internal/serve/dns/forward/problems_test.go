@@ -184,6 +184,22 @@ func TestCorrectedSuffix(t *testing.T) {
 	}
 }
 
+// TestSuffixThatStays: a reload that takes one of two suffixes from a broken upstream leaves the problem of the other one.
+func TestSuffixThatStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, responds(dns.RcodeSuccess), responds(dns.RcodeRefused))
+		broken := netip.MustParseAddrPort("10.0.0.2:53")
+		resolvers := dnstest.Resolvers(netip.MustParseAddrPort("10.0.0.1:53"), broken, broken)
+		resolvers[1].Suffix, resolvers[2].Suffix = "org", "net"
+		h.routes = h.Route(resolvers, false, h.routes)
+		h.ask("www.example.org.")
+		h.look()
+		h.routes = h.Route(resolvers[:2], false, h.routes)
+		h.look()
+		problemtest.Want(t, func() []problem.Problem { return h.Unresolved(h.routes) }, "no-names-below names below org")
+	})
+}
+
 // TestRefusalIsNoTimeout: the problem says of each upstream how it fails.
 func TestRefusalIsNoTimeout(t *testing.T) {
 	for _, c := range []struct {

@@ -102,7 +102,8 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 	}
 	f.upstreams = upstreams
 	for _, u := range upstreams {
-		if u.home != nil && !slices.Contains(lists[u.home.suffix], u) {
+		stays := func(g *group) bool { return slices.Contains(g.upstreams, u) && slices.Contains(lists[g.suffix], u) }
+		if u.home != nil && !slices.ContainsFunc(old, stays) {
 			u.leaveHome(f.now())
 		}
 	}
@@ -133,8 +134,8 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 	return routes
 }
 
-// leaveHome forgets what an upstream has done with the names of a suffix that it no longer has: it may serve
-// its other names well. Whether it responds at all does not depend on names, so that stays.
+// leaveHome forgets what an upstream has done with names, if it keeps none of its suffixes: it may serve
+// its new ones well. Whether it responds at all does not depend on names, so that stays.
 func (u *upstream) leaveHome(now int64) {
 	u.home = nil
 	u.doubts = doubts{wasDown: u.doubts.wasDown}
