@@ -215,7 +215,11 @@ func (s *step) commitTested(kind TaskKind, err error) {
 		s.AsPrimary.UnconfirmedSince = time.Time{}
 	}
 	if isFirst && s.Lease.CallerWaits {
-		s.reportSuccess(s.sincePromotion())
+		wait := s.sincePromotion()
+		if err != nil { // there was no commit
+			wait = 0
+		}
+		s.reportSuccess(wait)
 	}
 	t := s.Lease.Topology
 	if kind == SettlingSyncGroup && err == nil && s.AsPrimary.SyncGroup.WaitsLike(t.newest()) {

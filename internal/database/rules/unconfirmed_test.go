@@ -130,3 +130,13 @@ func TestOutcomeHasTheWaitForTheFirstCommit(t *testing.T) {
 		t.Errorf("effects %+v", effects)
 	}
 }
+
+// With strict and no replica, the takeover succeeds without a commit.
+func TestOutcomeHasNoWaitForABlockedCommit(t *testing.T) {
+	n := promotedAgain(t)
+	rule := Config{Self: addrOf(0), Synchronous: 1, Strict: true}
+	_, effects := Step(rule, n.State, n.now.Add(4*time.Second), n.at, n.done(TaskDone{Err: errors.New("timed out")}))
+	if !slices.ContainsFunc(effects, func(e Effect) bool { o, is := e.(Outcome); return is && o.Err == nil && o.CommitWait == 0 }) {
+		t.Errorf("effects %+v", effects)
+	}
+}
