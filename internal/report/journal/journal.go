@@ -215,6 +215,7 @@ func (j *Journal) Entries(alias string) []Entry {
 
 // Recent returns the latest n entries other than [State] and [Missed], the oldest first. Before them comes the latest takeover of each other alias: a page
 // shows since when a host is active, however much happened elsewhere. The entry after that gap is Cut.
+// Of the entries [StillUnhealthy], each alias has only its latest.
 func (j *Journal) Recent(n int) []Entry {
 	j.mu.Lock()
 	topics := j.about("")
@@ -224,6 +225,7 @@ func (j *Journal) Recent(n int) []Entry {
 	var all, takeovers []line
 	total := 0
 	for _, lines := range topics {
+		lines = withoutEarlierErrors(lines)
 		all, total = append(all, lines[max(0, len(lines)-n):]...), total+len(lines)
 		for _, l := range slices.Backward(lines) {
 			if bytes.Contains(l.text, []byte(`"event":"active"`)) && !bytes.Contains(l.text, []byte(`"reason":"reassert"`)) {
@@ -238,6 +240,19 @@ func (j *Journal) Recent(n int) []Entry {
 		recent[0] = recent[0].marked(cut)
 	}
 	return decode(append(inOrder(older), recent...))
+}
+
+// withoutEarlierErrors returns the lines of a topic with only the latest [StillUnhealthy]. One that marks a gap stays.
+func withoutEarlierErrors(lines []line) []line {
+	isError := func(l line) bool {
+		return bytes.Contains(l.text, []byte(`"event":"still-unhealthy"`)) && !bytes.HasPrefix(l.text, []byte(cut))
+	}
+	for i, l := range slices.Backward(lines) {
+		if isError(l) {
+			return append(slices.DeleteFunc(slices.Clone(lines[:i]), isError), lines[i:]...)
+		}
+	}
+	return lines
 }
 
 func decode(lines []line) []Entry {

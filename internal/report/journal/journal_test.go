@@ -308,3 +308,19 @@ func TestSignsOfLife(t *testing.T) {
 		stop()
 	})
 }
+
+// A check whose error changes does not push other entries out of the recent ones.
+func TestRecentHasOneLaterError(t *testing.T) {
+	j := New(Options{})
+	j.Add(Entry{Event: Unhealthy, Alias: "busy", Error: "first"})
+	j.Add(Entry{Event: StillUnhealthy, Alias: "calm", Error: "only"})
+	for _, err := range []string{"second", "third", "fourth"} {
+		j.Add(Entry{Event: StillUnhealthy, Alias: "busy", Error: err})
+	}
+	if got := j.Recent(3); len(got) != 3 || got[0].Error != "first" || got[0].Cut || got[1].Error != "only" || got[2].Error != "fourth" {
+		t.Errorf("got %+v", got)
+	}
+	if got := j.Entries("busy"); len(got) != 4 {
+		t.Errorf("the journal has %+v", got)
+	}
+}

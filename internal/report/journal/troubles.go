@@ -2,11 +2,10 @@ package journal
 
 import (
 	"maps"
+	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
@@ -104,20 +103,27 @@ type CheckErrors struct {
 	failing map[string]failure // by alias, at the look before
 }
 
+// A failure has an allowance of errorBurst entries, and regains one in each errorPause. So an error that differs
+// each time takes about 50 entries a day.
+const (
+	errorBurst = 10
+	errorPause = 30 * time.Minute
+)
+
 // failure is a time in which a check fails.
 type failure struct {
-	began time.Time // when a look first saw it
+	// rested is when it has its whole allowance again.
+	rested time.Time
 	// latest is its latest entry. The recent entries of a busy journal soon lack it.
 	latest Entry
 }
 
-// isNews reports whether an error needs an entry. The pause after an entry grows with the failure, so an error
-// that differs each time takes about 50 entries on its first day, and 4 on the second.
+// isNews reports whether an error needs an entry, and the allowance has one.
 func (f failure) isNews(err string, now time.Time) bool {
-	if f.latest.Event == Healthy || err == "" || withoutNumbers(err) == withoutNumbers(f.latest.Error) {
+	if f.latest.Event == Healthy || err == "" || ErrorKey(err) == ErrorKey(f.latest.Error) {
 		return false
 	}
-	return f.latest.Event != StillUnhealthy || now.Sub(f.latest.Time) >= f.latest.Time.Sub(f.began)/5
+	return f.rested.Sub(now) <= (errorBurst-1)*errorPause
 }
 
 // Update returns the entries [StillUnhealthy] for the problems of a look. The first error is often only a
@@ -131,15 +137,16 @@ func (c *CheckErrors) Update(all []problem.Problem, now time.Time, recent func()
 		if p.Code != problem.CheckFails.Code {
 			continue
 		}
-		f, isKnown := before[p.Alias]
+		f := before[p.Alias]
 		if e, found := latest()[p.Alias]; found {
 			f.latest = e
 		}
-		if !isKnown || f.latest.Event == Unhealthy {
-			f.began = now
+		if f.rested.Before(now) || f.latest.Event == Unhealthy {
+			f.rested = now
 		}
 		if err := clipText(p.Arguments["detail"]); f.isNews(err, now) {
 			f.latest = Entry{Time: now, Event: StillUnhealthy, Alias: p.Alias, Error: err}
+			f.rested = f.rested.Add(errorPause)
 			entries = append(entries, f.latest)
 		}
 		c.failing[p.Alias] = f
@@ -161,10 +168,12 @@ func latestHealth(entries []Entry) map[string]Entry {
 	return latest
 }
 
-// withoutNumbers returns an error without ports and durations, which differ each time.
-func withoutNumbers(text string) string {
-	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
-}
+// codeOrNumber matches the code of an error as its group, and any other number.
+var codeOrNumber = regexp.MustCompile(`(?i)(\b(?:status|error|sqlstate) \d\w*)|\d+`)
+
+// ErrorKey returns what is equal for the errors of a check that count as one. It lacks ports and durations,
+// which differ each time, and has codes such as "status 503".
+func ErrorKey(text string) string { return codeOrNumber.ReplaceAllString(text, "$1") }
 
 // Problem returns the problem of a Trouble. Its row is empty if this release does not know it.
 func (e Entry) Problem() problem.Problem {

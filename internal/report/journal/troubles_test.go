@@ -102,3 +102,35 @@ func TestUnwrittenIsCutAlike(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+// The age of a failure does not delay the error that follows a short one.
+func TestLastingErrorAfterAShortOne(t *testing.T) {
+	var errs CheckErrors
+	for _, look := range []struct {
+		after time.Duration
+		found string
+	}{{0, "refused"}, {8 * time.Hour, "timeout"}, {8*time.Hour + 10*time.Second, "status 503"}} {
+		fails := problem.CheckFails.With(problem.AliasDetail{Alias: "db", Detail: look.found})
+		if entries := errs.Update([]problem.Problem{fails}, time.Unix(0, 0).Add(look.after), func() []Entry { return nil }); len(entries) != 1 {
+			t.Errorf("%s: %+v", look.found, entries)
+		}
+	}
+}
+
+func TestErrorKey(t *testing.T) {
+	for _, c := range []struct {
+		a, b string
+		same bool
+	}{
+		{"read 10.0.0.1:40312: reset after 3 ms", "read 10.0.0.1:40318: reset after 12 ms", true},
+		{"status 503 after 3 ms", "status 503 after 12 ms", true},
+		{"status 404, expected 200", "status 503, expected 200", false},
+		{"exit status 1", "exit status 2", false},
+		{"Error 1040: refused", "Error 1045: refused", false},
+		{"refused (SQLSTATE 57P01)", "refused (SQLSTATE 57P03)", false},
+	} {
+		if same := ErrorKey(c.a) == ErrorKey(c.b); same != c.same {
+			t.Errorf("%q and %q are the same: %v", c.a, c.b, same)
+		}
+	}
+}

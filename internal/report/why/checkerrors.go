@@ -19,30 +19,51 @@ func (s *story) errorsOf(failed *Event) []*Event {
 	return append([]*Event{failed}, selected(during(s.events, failing), isLater)...)
 }
 
-// errorsDuring returns the error that a failed check had at the beginning of a span, and the one that it
-// found for the longest time among the others of that span; "": there is no other one.
-func (s *story) errorsDuring(failed *Event, when span) (first, later string) {
-	errs := s.errorsOf(failed)
-	first = failed.Entry.Error
-	lengths, longest := map[string]time.Duration{}, time.Duration(0)
-	for i, e := range errs[1:] {
-		found, text := span{e.Time, forever}, e.Entry.Error
-		if next := i + 2; next < len(errs) {
-			found.to = errs[next].Time
-		}
-		if !e.Time.After(when.from) {
-			first = text
-		} else if lengths[text] += found.within(when).length(s.now); text != first && lengths[text] > longest {
-			later, longest = text, lengths[text]
-		}
-	}
-	return first, later
+// checkErrors are the errors that a failed check had in a span.
+type checkErrors struct {
+	// first is that at the beginning, and other the one that lasted longest among the rest; "": there is none.
+	first, other string
+	// isMostlyFirst reports that first has lasted longer than other.
+	isMostlyFirst bool
 }
 
-// addErrors gives a wait for a failed check the errors of its time.
-func (s *story) addErrors(wait *Reason, failed *Event) {
-	wait.firstError, wait.laterError = s.errorsDuring(failed, wait.extent())
-	wait.Detail = cmp.Or(wait.laterError, wait.firstError)
+// text returns them in words.
+func (c checkErrors) text() string {
+	switch {
+	case c.other == "":
+		return c.first
+	case c.isMostlyFirst:
+		return withoutStop(c.first) + "; at times: " + c.other
+	}
+	return "at first: " + withoutStop(c.first) + "; later: " + c.other
+}
+
+// longest returns the error that has lasted longest.
+func (c checkErrors) longest() string {
+	if c.isMostlyFirst {
+		return c.first
+	}
+	return cmp.Or(c.other, c.first)
+}
+
+// errorsDuring returns the errors that a failed check had in a span.
+func (s *story) errorsDuring(failed *Event, when span) (c checkErrors) {
+	errs := s.errorsOf(failed)
+	lengths, longest := map[string]time.Duration{}, time.Duration(0)
+	for i, e := range errs {
+		found, key := span{e.Time, forever}, journal.ErrorKey(e.Entry.Error)
+		if i+1 < len(errs) {
+			found.to = errs[i+1].Time
+		}
+		lengths[key] += max(0, found.within(when).length(s.now))
+		if i == 0 || !e.Time.After(when.from) {
+			c.first = e.Entry.Error
+		} else if key != journal.ErrorKey(c.first) && lengths[key] > longest {
+			c.other, longest = e.Entry.Error, lengths[key]
+		}
+	}
+	c.isMostlyFirst = lengths[journal.ErrorKey(c.first)] > longest
+	return c
 }
 
 // withLaterErrors returns the reasons of an outage with what their failed checks found later in it.
@@ -50,7 +71,7 @@ func (s *story) withLaterErrors(o *outage) []Reason {
 	reasons := slices.Clone(o.reasons)
 	for i, r := range reasons {
 		if failed := s.failureBehind(r, o); failed != nil {
-			reasons[i].firstError, reasons[i].laterError = s.errorsDuring(failed, span{failed.Time, o.to})
+			reasons[i].errors = s.errorsDuring(failed, span{failed.Time, o.to})
 		}
 	}
 	return reasons

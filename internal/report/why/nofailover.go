@@ -43,11 +43,7 @@ func (s *story) middle(o *outage) time.Time { return o.from.Add(o.length(s.now) 
 func (s *story) addHindrances(in *Incident, o *outage) {
 	for _, h := range s.hindrances(o) {
 		if i := slices.IndexFunc(in.Reasons, h.isLike); i >= 0 && h.Seconds > in.Reasons[i].Seconds {
-			wait := &in.Reasons[i]
-			wait.Time, wait.Seconds = h.Time, h.Seconds
-			if h.Code == waitHealth {
-				wait.Detail, wait.firstError, wait.laterError = h.Detail, h.firstError, h.laterError
-			}
+			in.Reasons[i].Time, in.Reasons[i].Seconds, in.Reasons[i].errors = h.Time, h.Seconds, h.errors
 		}
 		s.because(in, h)
 	}
@@ -72,8 +68,9 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 			add(waitOrder, when, order)
 		}
 		if e := s.failedCheckOn(c.Address, at); e != nil {
-			add(waitHealth, span{e.Time, s.nextOn(c.Address, at, isHealth)}, "")
-			s.addErrors(&all[len(all)-1], e)
+			add(waitHealth, span{e.Time, s.nextOn(c.Address, at, isHealth)}, e.Entry.Error)
+			wait := &all[len(all)-1]
+			wait.errors = s.errorsDuring(e, wait.extent())
 		}
 	}
 	return all
@@ -201,7 +198,8 @@ func (s *story) detailed(o *outage, delays []Reason) []Reason {
 		}
 		e := s.failedCheckOn(r.Node, r.Time.Add(seconds(r.Seconds/2)))
 		if e != nil {
-			s.addErrors(&delays[i], e)
+			delays[i].errors = s.errorsDuring(e, r.extent())
+			delays[i].Detail = delays[i].errors.longest()
 		}
 		delays[i].isRecovery = e == nil || o.isCausedBy(r.Node)
 	}

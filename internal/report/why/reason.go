@@ -32,10 +32,10 @@ type Reason struct {
 	Detail  string  `json:"detail,omitempty"`
 
 	problem string // the code of the row that Detail has in words
-	// firstError and laterError are those of a check. If it has found both, they are told in place of Detail.
-	firstError, laterError string
-	manner                 string // of that problem
-	again                  string // whether it can happen again
+	// errors are those of a failed check. They are told in place of Detail.
+	errors checkErrors
+	manner string // of that problem
+	again  string // whether it can happen again
 	// beginsEarly reports that clients may have been served for some seconds after Time.
 	beginsEarly bool
 	// until is the end of the lapse in which it kept a host from serving. It is zero for what only began an outage.
@@ -207,10 +207,7 @@ func (t *timeline) long(r Reason) string {
 	if w, known := words[r.Code]; !known || strings.Contains(w.text, "{detail}") {
 		return t.short(r)
 	}
-	if r.laterError != "" {
-		return t.short(r) + ": at first: " + withoutStop(r.firstError) + "; later: " + r.laterError
-	}
-	return with(t.short(r), r.Detail)
+	return with(t.short(r), cmp.Or(r.errors.text(), r.Detail))
 }
 
 // again returns whether a reason can happen again, by what its host has recorded since; "": nothing is to say.

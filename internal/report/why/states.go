@@ -341,7 +341,7 @@ func (s *story) reasonOf(r *record) Reason {
 		why.Code, why.Detail = Unserved, e.Entry.Why
 	} else if errs := selected(during(s.events, span{r.from.Add(-lookDelay), r.to}), hasNeverPassed); len(errs) > 0 {
 		why.Code, why.Detail = CheckFailed, errs[0].Entry.Error
-		why.firstError, why.laterError = s.errorsDuring(errs[0], r.span)
+		why.errors = s.errorsDuring(errs[0], r.span)
 	}
 	return why
 }
