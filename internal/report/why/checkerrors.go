@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/report/journal"
@@ -32,6 +33,8 @@ func (c checkErrors) text() string {
 	switch {
 	case c.other == "":
 		return c.first
+	case strings.HasPrefix(c.other, withoutStop(c.first)+" ("): // it only has a remark
+		return c.other
 	case c.isMostlyFirst:
 		return withoutStop(c.first) + "; at times: " + c.other
 	}

@@ -300,8 +300,14 @@ func (in *Incident) isRepeatedBy(next *Incident) bool {
 	if in.kind != next.kind || in.headline != next.headline || in.Out > 0 != (next.Out > 0) || pause >= flapping {
 		return false
 	}
-	sameError := len(in.Reasons) > 0 && in.Reasons[0].Detail != "" && in.Reasons[0].Detail == next.Reasons[0].Detail
-	return pause < together || in.node == next.node || sameError
+	var first, again string
+	if len(in.Reasons) > 0 {
+		first, again = in.Reasons[0].Detail, next.Reasons[0].Detail
+	}
+	if in.node == next.node { // it has one cause for each host, so that would stand for another error, too
+		return in.Out == 0 || first == "" || again == "" || journal.ErrorKey(first) == journal.ErrorKey(again)
+	}
+	return pause < together || first != "" && first == again
 }
 
 // grouped joins the incidents of several aliases that have the same reasons.
