@@ -57,6 +57,7 @@ type Congestion struct {
 	piledUp  streak // most clients wait for a lock, and new ones are refused
 	stuck    streak // clients wait for a lock, and nothing is committed
 	working  streak // some active clients wait for no lock
+	brief    streak // the log grows, and no client has waited noticeably
 
 	unacknowledged streak // commits wait, and no replica has acknowledged one since the poll before
 }
@@ -92,6 +93,7 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	c = c.Of(s)
 	c.run = s.RunID
 	c.working = c.working.after(s.Clients.Active > s.Clients.Waiting, now)
+	c.brief = c.brief.after(c.hasCommitted(s) && s.Clients.LongestWait < noticeableWait, now)
 	if c.getsOn(s, now) {
 		c.stuck = streak{}
 	}
@@ -131,8 +133,7 @@ func (c Congestion) getsOn(s Status, now time.Time) bool {
 	if s.Writable {
 		return c.hasCommitted(s)
 	}
-	replaysShortLocks := c.hasCommitted(s) && s.Clients.LongestWait < noticeableWait && !c.stuck.lasts(c.polledAt)
-	return c.servesReaders(now) || replaysShortLocks
+	return c.isProvedBy(c.working, now) || c.isProvedBy(c.brief, now)
 }
 
 func (c Congestion) hasCommitted(s Status) bool {
@@ -142,13 +143,13 @@ func (c Congestion) hasCommitted(s Status) bool {
 	return s.Offset != c.offset
 }
 
-// servesReaders reports whether a replica has clients that get on. Its log does not show that: the
+// isProvedBy reports whether a sign shows that the clients of a replica get on. Its log alone does not: the
 // commits are those of the primary. One poll does not end an outage, since a new client has yet to wait.
-func (c Congestion) servesReaders(now time.Time) bool {
+func (c Congestion) isProvedBy(sign streak, now time.Time) bool {
 	if c.stuck.lasts(c.polledAt) {
-		return c.working.lasts(now)
+		return sign.lasts(now)
 	}
-	return !c.working.since.IsZero()
+	return !sign.since.IsZero()
 }
 
 // Hardship is a time in which clients are not served. The zero value: all are.

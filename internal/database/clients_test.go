@@ -82,6 +82,7 @@ func TestLockOnReplica(t *testing.T) {
 	}{
 		"short locks follow each other":     {[]Clients{brief, brief, brief, brief}, "...."},
 		"young waiters end no outage":       {[]Clients{all, all, all, brief, all}, "..LLL"},
+		"short locks follow a long one":     {[]Clients{all, all, all, brief, brief, brief, brief}, "..LLL.."},
 		"all wait until the lock ends":      {[]Clients{all, all, all, all, all, calm}, "..LLL."},
 		"others read":                       {[]Clients{most, most, most, most, calm}, "..ll."},
 		"a new client has yet to wait":      {[]Clients{all, all, all, most, all, most, all}, "..LLLLL"},

@@ -33,10 +33,10 @@ func (c checkErrors) text() string {
 	switch {
 	case c.other == "":
 		return c.first
-	case strings.HasPrefix(c.other, withoutStop(c.first)+" ("): // it only has a remark
-		return c.other
 	case c.isMostlyFirst:
 		return withoutStop(c.first) + "; at times: " + c.other
+	case strings.HasPrefix(c.other, withoutStop(c.first)+" ("): // it only has a remark
+		return c.other
 	}
 	return "at first: " + withoutStop(c.first) + "; later: " + c.other
 }
@@ -48,6 +48,9 @@ func (c checkErrors) longest() string {
 	}
 	return cmp.Or(c.other, c.first)
 }
+
+// errorKey returns what is equal for reasons that mostly had the same error.
+func (r Reason) errorKey() string { return journal.ErrorKey(cmp.Or(r.errors.longest(), r.Detail)) }
 
 // errorsDuring returns the errors that a failed check had in a span.
 func (s *story) errorsDuring(failed *Event, when span) (c checkErrors) {

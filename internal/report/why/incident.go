@@ -61,6 +61,8 @@ type Incident struct {
 	// isStranded reports that no failover ended the outage in the usual time.
 	isStranded bool
 	cachedFor  time.Duration // see [story.cachedFor]
+	// repeated has by the index of a reason the seconds of the later outages that it has begun.
+	repeated map[int]float64
 }
 
 const (
@@ -290,9 +292,26 @@ func (t *timeline) withRepeats(incidents []*Incident) (all []*Incident) {
 		in.to, in.Out, in.Times, in.Omitted = next.to, in.Out+next.Out, in.Times+next.Times, in.Omitted+len(next.Events)
 		in.Unsure = in.Unsure || next.Unsure
 		in.AtMost = in.AtMost || next.AtMost
+		if next.Out > 0 {
+			in.addRepeat(next.Reasons[0], next.Out)
+		}
 		in.add(next.Reasons...)
 	}
 	return all
+}
+
+// addRepeat notes what has begun a later outage. Another error is a reason of its own, also on the same host.
+func (in *Incident) addRepeat(why Reason, out float64) {
+	i := slices.IndexFunc(in.Reasons, func(r Reason) bool { return r.isLike(why) && r.errorKey() == why.errorKey() })
+	if i < 0 && len(in.Reasons) >= maxReasons {
+		return
+	} else if i < 0 {
+		i, in.Reasons = len(in.Reasons), append(in.Reasons, why)
+	}
+	if in.repeated == nil {
+		in.repeated = map[int]float64{}
+	}
+	in.repeated[i] += out
 }
 
 func (in *Incident) isRepeatedBy(next *Incident) bool {
@@ -300,14 +319,8 @@ func (in *Incident) isRepeatedBy(next *Incident) bool {
 	if in.kind != next.kind || in.headline != next.headline || in.Out > 0 != (next.Out > 0) || pause >= flapping {
 		return false
 	}
-	var first, again string
-	if len(in.Reasons) > 0 {
-		first, again = in.Reasons[0].Detail, next.Reasons[0].Detail
-	}
-	if in.node == next.node { // it has one cause for each host, so that would stand for another error, too
-		return in.Out == 0 || first == "" || again == "" || journal.ErrorKey(first) == journal.ErrorKey(again)
-	}
-	return pause < together || first != "" && first == again
+	sameError := len(in.Reasons) > 0 && in.Reasons[0].Detail != "" && in.Reasons[0].Detail == next.Reasons[0].Detail
+	return pause < together || in.node == next.node || sameError
 }
 
 // grouped joins the incidents of several aliases that have the same reasons.
@@ -362,6 +375,11 @@ func (t *timeline) finish(in *Incident) Incident {
 
 // lastingReason returns the value of [Incident.Lasting].
 func (in *Incident) lastingReason(now time.Time) (index int) {
+	for i, out := range in.repeated {
+		if out > in.Out/2 {
+			return i
+		}
+	}
 	if in.Out == 0 || in.Times > 1 {
 		return 0
 	}
