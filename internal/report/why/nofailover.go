@@ -18,6 +18,7 @@ var (
 	waitOrder  = Code(cause.WaitOrder.Code)
 	waitHealth = Code(cause.WaitHealth.Code)
 	waitLease  = Code(cause.WaitLease.Code)
+	waitData   = Code(cause.WaitData.Code)
 )
 
 // isStranded reports whether no failover ended an outage in the usual time: it lasts, the failed
@@ -78,6 +79,13 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 
 func (o *outage) isCausedBy(host netip.Addr) bool {
 	return slices.ContainsFunc(o.reasons, func(r Reason) bool { return r.Node == host || slices.Contains(r.Hosts, host) })
+}
+
+// hasFailedCheckOn reports whether the failed check of a host is among the reasons, which then have its errors.
+func (o *outage) hasFailedCheckOn(host netip.Addr) bool {
+	return slices.ContainsFunc(o.reasons, func(r Reason) bool {
+		return r.Node == host && (r.Code == CheckFailed || r.Code == CheckChanged)
+	})
 }
 
 // heldBack returns that the failed host kept the service on purpose, if it did.
@@ -189,19 +197,17 @@ func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
 	return nil
 }
 
-// detailed returns the delays of an outage with what other entries say about them: the error of a
-// check that a host waited for, and the first error of the cloud.
+// detailed returns the delays of an outage with what other entries say about them: the error of the
+// check that a host waited for, or of the host whose data it needed, and the first error of the cloud.
 func (s *story) detailed(o *outage, delays []Reason) []Reason {
 	for i, r := range delays {
-		if r.Code != waitHealth {
-			continue
+		switch {
+		case r.Code == waitHealth:
+			hasFailed := s.addErrorsOf(r.Node, &delays[i])
+			delays[i].isRecovery = !hasFailed || o.isCausedBy(r.Node)
+		case r.Code == waitData && !o.hasFailedCheckOn(r.Other):
+			s.addErrorsOf(r.Other, &delays[i])
 		}
-		e := s.failedCheckOn(r.Node, r.Time.Add(seconds(r.Seconds/2)))
-		if e != nil {
-			delays[i].errors = s.errorsDuring(e, r.extent())
-			delays[i].Detail = delays[i].errors.longest()
-		}
-		delays[i].isRecovery = e == nil || o.isCausedBy(r.Node)
 	}
 	for _, e := range during(s.events, o.span) {
 		if e.is(journal.Declined) {
@@ -209,6 +215,16 @@ func (s *story) detailed(o *outage, delays []Reason) []Reason {
 		}
 	}
 	return delays
+}
+
+// addErrorsOf gives a wait the errors of the check of a host, and reports whether that failed in the middle of it.
+func (s *story) addErrorsOf(host netip.Addr, wait *Reason) bool {
+	failed := s.failedCheckOn(host, wait.Time.Add(seconds(wait.Seconds/2)))
+	if failed != nil {
+		wait.errors = s.errorsDuring(failed, wait.extent())
+		wait.Detail = wait.errors.longest()
+	}
+	return failed != nil
 }
 
 // nameVoters adds the missing voters to the waits for the lease of the hosts that lacked a quorum.

@@ -146,6 +146,7 @@ var words = map[Code]struct {
 	ServerShutDown: {"{product} was shut down on {node}", "Before you work on a server, run: mrkmctl pause {alias}", true},
 	waitOrder:      {"no failover to {node} for {seconds}: it was {detail}", "", false},
 	waitHealth:     {"no failover to {node} for {seconds}: its health check failed, too", "", false},
+	waitData:       {"{node} waited {seconds} for the data of {other}", "", false},
 	HeldBack:       {"no failover for {seconds}: {node} held the service back, because it had moved back and forth", "", false},
 	StandbyStopped: {"no failover to {node}: its daemon was stopped", "", false},
 	StandbyKilled:  {"no failover to {node}: its daemon " + killed, "", false},
@@ -181,6 +182,8 @@ func (t *timeline) short(r Reason) string {
 	switch {
 	case r.Code == waitLease && len(r.Hosts) > 0:
 		return t.fill("no failover for {seconds}: {node} had no quorum, and no vote from {hosts}", r, "")
+	case r.Code == waitData && r.Detail != "":
+		return t.fill(w.text+", whose health check failed", r, "")
 	case r.Node == r.Other && (r.Code == WaitHook || r.Code == Code(cause.WaitRelease.Code)):
 		return t.fill("releasing the service took {seconds} on {node}", r, "")
 	case r.isRecovery:
