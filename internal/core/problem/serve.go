@@ -310,6 +310,9 @@ var (
 		Title: "the listener {listener} on {host} resets clients that send no PROXY header", Reason: "{detail}",
 		Remedy: "Let accept-proxy-from have only the load balancers in front, and let those send the header. Then reload.",
 	})
+	ProxyHeaderLost = NoProxyHeader.If("the sender has sent it before", Row{
+		Remedy: "Let the load balancer at that address send the header again, as with send-proxy in HAProxy. If it is meant to send none, take it out of accept-proxy-from, and reload.",
+	})
 	NoBalancer = Define[Failure](Row{
 		Code: "no-balancer", Kind: KindListener, Severity: Critical, Clients: AllClients,
 		Title: "the load balancer does not run on {host}", Reason: "{error}", Remedy: restart,

@@ -22,6 +22,7 @@ func (l *loop) readHeader(c *conn) {
 		}
 		c.up.pending = append(c.up.pending, l.buf[:n]...)
 		h, err := headerLen(c.up.pending)
+		sender := c.from.Addr()
 		if err == nil && h > 0 {
 			var from, to netip.AddrPort
 			if from, to, err = parseHeader(c.up.pending[:h]); from.IsValid() {
@@ -35,6 +36,7 @@ func (l *loop) readHeader(c *conn) {
 			l.reset(c)
 			return
 		case h > 0:
+			c.listener.senders.served(sender)
 			// The rest is the client's data.
 			c.up.pending = slices.Clone(c.up.pending[h:])
 			l.dial(c)

@@ -41,6 +41,7 @@ type listener struct {
 	noBackendLog, noDescriptorLog, badHeaderLog loglimit.Limit
 	raised                                      problem.Set
 	relapses                                    relapses
+	senders                                     senders
 	headerless                                  atomic.Pointer[netip.Addr] // the latest client without a valid PROXY header
 	firstSenders                                []netip.Prefix             // accept-proxy-from before any reload
 }
@@ -102,6 +103,7 @@ func (l *listener) noBackend(client netip.AddrPort, tried int) {
 
 // badHeader logs that a client did not begin with a valid PROXY header.
 func (l *listener) badHeader(client netip.AddrPort, err error) {
+	l.senders.reset(client.Addr())
 	if l.badHeaderLog.Allow() {
 		if !address.Admits(l.firstSenders, client.Addr()) { // otherwise it is a monitor or a scanner, as likely as not
 			l.headerless.Store(new(client.Addr()))

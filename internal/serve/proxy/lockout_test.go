@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/testkit/problemtest"
@@ -23,4 +25,49 @@ func TestHeaderlessClients(t *testing.T) {
 	cfg.AcceptProxyFrom = nil
 	s.cfg.Store(&cfg)
 	problemtest.Want(t, s.problems)
+}
+
+// TestLapsedSender: only a sender that was served, and none of whose clients is served now, is a problem.
+// In a story, + is a valid header, - a reset, . a second, and _ a minute.
+func TestLapsedSender(t *testing.T) {
+	for _, c := range []struct {
+		name, story string
+		lapsed      bool
+	}{
+		{"the header is lost", "+.-.-.-.-", true},
+		{"two processes take turns at first", "+-+-.+-.-.-.-", true},
+		{"long after a stray client", "+-_+__________-.-.-.-", true},
+		{"the header is back", "+-.-.-.-+", false},
+		{"no clients any more", "+-.-.-.-_", false},
+		{"a scanner", "-.-.-.-.-.-", false},
+		{"a short scan from the sender", "+------.-", false},
+		{"rare strays", "+-_-_-_-", false},
+		{"a monitor beside an idle sender", "+-...-...+-...-...-...-", false},
+		{"a monitor before the first client", "-+.-...-...-", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			from := netip.MustParseAddrPort("10.0.0.9:4000")
+			cfg := config.Proxy{Name: "front", MaxConns: 10, AcceptProxyFrom: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}}
+			s := &service{listener: newListener(cfg, slog.New(slog.DiscardHandler))}
+			for _, step := range c.story {
+				s.senders.served(netip.MustParseAddr("10.0.0.8")) // another sender changes nothing
+				switch step {
+				case '+':
+					s.senders.served(from.Addr())
+				case '-':
+					s.badHeader(from, errHeader)
+				case '.':
+					time.Sleep(time.Second)
+				case '_':
+					time.Sleep(time.Minute)
+				}
+			}
+			t.Log(c.name)
+			if c.lapsed {
+				problemtest.Want(t, s.problems, "no-proxy-header 10.0.0.9 has sent it before")
+				s.cfg.Store(&config.Proxy{Name: "front", MaxConns: 10})
+			}
+			problemtest.Want(t, s.problems)
+		})
+	}
 }

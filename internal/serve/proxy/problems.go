@@ -3,6 +3,7 @@ package proxy
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
@@ -36,7 +37,7 @@ func (s *service) problems() []problem.Problem {
 	if client := s.headerless.Load(); client != nil && !expectsHeader(s.cfg.Load(), *client) {
 		s.raised.Clear(problem.NoProxyHeader.With(s.about("")))
 	}
-	all := s.raised.Problems()
+	all := s.withLapsedSender(s.raised.Problems())
 	if why := s.bindError.Load(); why != nil {
 		row := problem.NotListening
 		if errors.Is(*why, errOwnBackend) {
@@ -55,6 +56,18 @@ func (s *service) problems() []problem.Problem {
 		}))
 	}
 	return all
+}
+
+// withLapsedSender adds that a sender has lost its PROXY header, unless a reload explains the resets.
+func (s *service) withLapsedSender(all []problem.Problem) []problem.Problem {
+	cfg := s.cfg.Load()
+	sender, since := s.senders.lapsed(func(a netip.Addr) bool { return expectsHeader(cfg, a) })
+	if !sender.IsValid() || slices.ContainsFunc(all, func(p problem.Problem) bool { return p.Code == problem.NoProxyHeader.Code }) {
+		return all
+	}
+	p := problem.ProxyHeaderLost.With(s.about(fmt.Sprintf("%v has sent it before, and none of its clients is served now", sender)))
+	p.Since = since
+	return append(all, p)
 }
 
 // AwaitsAddress reports whether a problem only says that this host lacks the address of a listener.

@@ -1,0 +1,91 @@
+package proxy
+
+import (
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// This file tells a load balancer in front that has stopped to send the PROXY header from a scanner
+// or a monitor, which never sent one. No decision uses that.
+
+const (
+	// A sender has lapsed after minResets in a row, over minLapse, without a pause of maxLapsePause.
+	minResets, minLapse, maxLapsePause = 3, 3 * time.Second, 15 * time.Second
+	// senderReload is for how long the old and the new process of a sender may take turns.
+	senderReload = 5 * time.Second
+	// senderQuiet is after how long without a reset a sender starts afresh.
+	senderQuiet = 10 * time.Minute
+	// maxSenders bounds the memory. With more addresses, all are forgotten.
+	maxSenders = 4096
+)
+
+// senders are the addresses of which a listener expects a PROXY header. The zero value is empty.
+type senders struct {
+	mu  sync.Mutex // guards all
+	all map[netip.Addr]*sender
+}
+
+type sender struct {
+	wasServed bool
+	// isMixed reports that valid headers come between its resets, as from a load balancer with a monitor on its host.
+	isMixed               bool
+	firstReset, lastReset time.Time // since it has started afresh
+	// resets counts those in a row, which began at since.
+	resets int
+	since  time.Time
+}
+
+// of returns the sender with an address. Callers hold mu.
+func (s *senders) of(addr netip.Addr) *sender {
+	if s.all[addr] == nil {
+		if s.all == nil || len(s.all) >= maxSenders {
+			s.all = map[netip.Addr]*sender{}
+		}
+		s.all[addr] = &sender{}
+	}
+	return s.all[addr]
+}
+
+// served notes a valid header.
+func (s *senders) served(addr netip.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	from := s.of(addr)
+	if !from.firstReset.IsZero() && !from.isMixed {
+		from.isMixed = !from.wasServed || time.Since(from.firstReset) > senderReload
+	}
+	from.wasServed, from.resets = true, 0
+}
+
+// reset notes a connection without a valid header.
+func (s *senders) reset(addr netip.Addr) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	from, now := s.of(addr), time.Now()
+	pause := now.Sub(from.lastReset)
+	if pause >= senderQuiet {
+		from.firstReset, from.isMixed = now, false
+	}
+	if from.resets == 0 || pause >= maxLapsePause {
+		from.resets, from.since = 0, now
+	}
+	from.resets++
+	from.lastReset = now
+}
+
+// lapsed returns the expected sender that has had no client served for the longest time, and since when; zero: there is none.
+func (s *senders) lapsed(isExpected func(netip.Addr) bool) (first netip.Addr, since time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for addr, from := range s.all {
+		if from.hasLapsed() && isExpected(addr) && (since.IsZero() || from.since.Before(since)) {
+			first, since = addr, from.since
+		}
+	}
+	return first, since
+}
+
+func (s *sender) hasLapsed() bool {
+	return s.wasServed && !s.isMixed && s.resets >= minResets && s.lastReset.Sub(s.since) >= minLapse && time.Since(s.lastReset) < maxLapsePause
+}
