@@ -85,8 +85,17 @@ proxy:
 
 	// A slow backend fails its check, and may still serve clients.
 	isSlow.Store(true)
+	wait(t, "the headline has it", settle, func() string {
+		status := mrkmctl("status")
+		if !strings.Contains(status, "DOWN for ") {
+			return status + "."
+		}
+		if !strings.Contains(status, "DOWN for at least") {
+			t.Errorf("the first headline has no lower bound:\n%s", status)
+		}
+		return ""
+	})
 	wait(t, "the remedy has the limit", settle, prints("clients wait longer than 1s, raise check-timeout", "status"))
-	wait(t, "the headline has a lower bound", settle, prints("DOWN for at least", "status"))
 	isSlow.Store(false)
 	wait(t, "the length is an estimate", settle, prints(" for about ", "why", "web", "--since", "5m"))
 }

@@ -86,7 +86,9 @@ func told(own []problem.Problem) []problem.Problem {
 
 func (c *Commands) addFacts(r *doctor.Report) {
 	cfg := c.Config()
-	r.SetProblems(told(c.ownProblems()))
+	own := c.ownProblems()
+	isListenerHarmed := slices.ContainsFunc(own, harmsListener)
+	r.SetProblems(told(own))
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
 	statics := c.checkedStatics()
@@ -94,6 +96,9 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	r.ResolverOf = c.dnsAliases()
 	r.Checked, r.Unchecked = byCheck(cfg)
 	lasting := c.stillLasting()
+	if isListenerHarmed {
+		lasting = c.withListenersNow(lasting)
+	}
 	r.Lasting = lasting[:min(len(lasting), maxHarms)]
 	if ended := c.ended.Load(); ended != nil {
 		r.Ended = (*ended)[:min(len(*ended), maxHarms)]

@@ -94,6 +94,20 @@ func (c *Commands) stillLasting() []availability.Period {
 	})
 }
 
+// withListenersNow replaces the periods of listeners by those of a look that is not stored. Between two looks, a new state would
+// otherwise date from the first failure of a backend, without the doubts that [journal.States] has about that.
+func (c *Commands) withListenersNow(lasting []availability.Period) []availability.Period {
+	c.noted.mu.Lock()
+	states := c.noted.states.Clone()
+	c.noted.mu.Unlock()
+	states.Update(c.look(c.unseenStarts()))
+	isListener := func(p availability.Period) bool { return p.Kind == availability.Listener }
+	now := slices.DeleteFunc(states.Lasting(), func(p availability.Period) bool { return !isListener(p) })
+	all := append(slices.DeleteFunc(lasting, isListener), now...)
+	slices.SortStableFunc(all, func(a, b availability.Period) int { return b.State.Compare(a.State) })
+	return all
+}
+
 // needsLook reports whether a state can be other than up, given the problems of this host.
 func (c *Commands) needsLook(own []problem.Problem) bool {
 	lasting := c.lasting.Load()
@@ -107,6 +121,10 @@ func (c *Commands) needsLook(own []problem.Problem) bool {
 func lacksRoute(p problem.Problem) bool { return p.Code == problem.NoRoute.Code }
 
 func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless }
+
+func harmsListener(p problem.Problem) bool {
+	return harmsClients(p) && availability.Harmed(p).Kind == availability.Listener
+}
 
 // look judges what this host has, by the table and by its own problems. It asks no other host.
 func (c *Commands) look(starts map[string]*start) journal.Look {
