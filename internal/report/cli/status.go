@@ -297,10 +297,14 @@ func listeners(all []control.ListenerStatus) sheet {
 // backends counts those of a listener on this host. It says so if the problem in the row can be that of another host.
 func backends(l control.ListenerStatus) string {
 	text := fmt.Sprintf("%d of %d up", l.Up, l.Backends)
-	if l.Level == doctor.LevelOK || l.Elsewhere == nil {
+	switch {
+	case l.Availability == availability.Down && l.Up > 0:
+		text += ", but the listener is down on this host"
+	case l.Level == doctor.LevelOK || l.Elsewhere == nil:
 		return text
+	default:
+		text += " on this host"
 	}
-	text += " on this host"
 	hosts := map[availability.State][]string{}
 	for _, other := range l.Elsewhere {
 		hosts[other.Availability] = append(hosts[other.Availability], other.Host)

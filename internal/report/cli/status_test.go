@@ -68,8 +68,10 @@ func TestBackendsOfThisHost(t *testing.T) {
 		return []control.ListenerElsewhere{{Host: "srv1", Availability: state}}
 	}
 	for want, l := range map[string]control.ListenerStatus{
-		"0 of 2 up":                            {Level: doctor.LevelCritical},
-		"1 of 2 up on this host":               {Level: doctor.LevelInfo, Up: 1, Elsewhere: on(availability.Up)},
+		"0 of 2 up":              {Level: doctor.LevelCritical},
+		"1 of 2 up on this host": {Level: doctor.LevelInfo, Up: 1, Elsewhere: on(availability.Up)},
+		"2 of 2 up, but the listener is down on this host":               {Level: doctor.LevelCritical, Up: 2, Availability: availability.Down},
+		"2 of 2 up, but the listener is down on this host; down on srv1": {Level: doctor.LevelCritical, Up: 2, Availability: availability.Down, Elsewhere: on(availability.Down)},
 		"2 of 2 up":                            {Level: doctor.LevelOK, Up: 2, Elsewhere: on(availability.Up)},
 		"2 of 2 up on this host; down on srv1": {Level: doctor.LevelCritical, Up: 2, Elsewhere: on(availability.Down)},
 	} {

@@ -52,7 +52,19 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 			v.Causes = append(v.Causes, f)
 		}
 	}
+	v.Also = a.refusedFiles(v.Causes)
 	return v
+}
+
+// refusedFiles returns the findings about the files that the hosts of some causes do not use.
+func (a Assessment) refusedFiles(causes []Finding) (all []Finding) {
+	for _, f := range a.listed {
+		sharesHost := func(cause Finding) bool { return slices.ContainsFunc(f.hosts, cause.IsOn) }
+		if f.Code == problem.FileRefused.Code && slices.ContainsFunc(causes, sharesHost) && len(all) < maxCauses {
+			all = append(all, f)
+		}
+	}
+	return all
 }
 
 // ClusterNews returns the news about all subjects. It is nil if there is none, or if a finding about
@@ -188,17 +200,20 @@ func roughly(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/day)
 }
 
-// Explanation returns the lines below the headline: each cause, and what to do about it.
+// Explanation returns the lines below the headline: each cause and refused file, and what to do about it.
 func (v Verdict) Explanation() (lines []string) {
 	for _, f := range v.Causes {
 		lines = append(lines, "Cause: "+f.Cause, "What to do: "+f.Remedy)
 	}
+	for _, f := range v.Also {
+		lines = append(lines, "Also: "+f.Text, "What to do: "+f.Remedy)
+	}
 	return lines
 }
 
-// Tells reports whether a finding is among the causes, or only repeats the headline.
+// Tells reports whether a finding is in the explanation, or only repeats the headline.
 func (v Verdict) Tells(f Finding) bool {
-	return f.Code == problem.ServiceDown.Code || slices.ContainsFunc(v.Causes, func(c Finding) bool { return c.Text == f.Text })
+	return f.Code == problem.ServiceDown.Code || slices.ContainsFunc(slices.Concat(v.Causes, v.Also), func(c Finding) bool { return c.Text == f.Text })
 }
 
 // causeOf returns the text of a fault for the line below a headline, which names what is down.

@@ -2,10 +2,13 @@ package doctor
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
+	"strings"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 )
 
 // This file sends the reader from a client check that fails to a known fault at the address that it tests.
@@ -23,6 +26,7 @@ func (x *search) referClientChecks() {
 			return x.failsAtAddress(f, check) && !f.isLongBefore(check) && !check.isLongBefore(f)
 		})
 		if i < 0 {
+			x.suggestListener(check)
 			continue
 		}
 		cause := x.found[i]
@@ -33,6 +37,35 @@ func (x *search) referClientChecks() {
 			check.Faults[i].Remedy = "" // it would replace that of the problem
 		}
 	}
+}
+
+// suggestListener begins the advice of a check with a listener that has gone down with it, and may be meant for its
+// address. That proves no cause. But no move is advised to hosts on which that listener is down, too.
+func (x *search) suggestListener(check *fault) {
+	isDown := func(name string, host netip.Addr) bool {
+		return x.standings[availability.OfListener(name, host)].State == availability.Down
+	}
+	i := slices.IndexFunc(x.found, func(f *fault) bool {
+		name := f.Arguments["listener"]
+		return f.mayBeForAnyService() && isDown(name, check.Host) && f.harms(availability.OfListener(name, check.Host)) &&
+			!f.isLongBefore(check) && !check.isLongBefore(f)
+	})
+	if i < 0 {
+		return
+	}
+	name := x.found[i].Arguments["listener"]
+	hint := "The listener " + name + " is down on {host}, too. If it is meant to serve {alias}, repair it first: mrkmctl why " + name + "."
+	check.Remedy, check.Besides = hint+" "+check.Remedy, strings.TrimSpace(hint+" "+check.Besides)
+	mayHelp := func(c roster.Candidate) bool { return !isDown(name, c.Address) }
+	check.TryMove = check.TryMove && slices.ContainsFunc(x.Services, func(s roster.Service) bool {
+		return s.Name == check.Alias && slices.ContainsFunc(moveTargets(s, check.Host), mayHelp)
+	})
+}
+
+// mayBeForAnyService reports whether a fault is of a listener at no virtual IP, which is at all addresses or has no socket.
+func (f *fault) mayBeForAnyService() bool {
+	address, _ := netip.ParseAddr(f.Arguments["address"])
+	return f.Alias == "" && (address.IsUnspecified() || f.Code == problem.NotListening.Code)
 }
 
 // failsAtAddress reports whether a fault is of the resolver, or takes down a listener, at the host and virtual IP that a check tests.

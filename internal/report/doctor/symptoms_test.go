@@ -62,3 +62,50 @@ func TestClientCheckBesideFault(t *testing.T) {
 		}
 	}
 }
+
+// TestClientCheckBesideStrayListener: a listener at a mistyped address is no proven cause. It is named first, and no move leads to the same fault.
+func TestClientCheckBesideStrayListener(t *testing.T) {
+	const stray = " not-listening listener=front address=10.0.0.110"
+	for _, c := range []struct {
+		lines        []string
+		older        time.Duration
+		names, moves bool
+	}{
+		{lines: []string{"raise web-1" + stray, "raise web-2" + stray}, names: true},
+		{lines: []string{"raise web-1" + stray}, names: true, moves: true},
+		{lines: []string{"raise web-1 no-backend listener=front address=0.0.0.0"}, names: true, moves: true},
+		{lines: []string{"raise web-1 no-backend listener=front address=127.0.0.1"}, moves: true},
+		{lines: []string{"raise web-2" + stray}, moves: true},
+		{lines: []string{"raise web-1" + stray, "raise web-2" + stray}, older: time.Hour, moves: true},
+	} {
+		s := newStory(t)
+		for _, line := range c.lines {
+			s.read(line)
+		}
+		active := &s.host("web-1").Facts
+		for i := range active.Problems {
+			active.Problems[i].Since = s.Now.Add(-c.older)
+		}
+		active.Problems = append(active.Problems, problem.PartlyUnreached.With(problem.Tests{Alias: "shop", Since: s.Now}))
+		s.outcome()
+		causes := Assess(s.Cluster).News(func(s availability.Subject) bool { return s == availability.OfService("shop") }).Causes
+		if len(causes) != 1 || strings.Contains(causes[0].Remedy, "mrkmctl why front") != c.names || strings.Contains(causes[0].Remedy, "mrkmctl move") != c.moves {
+			t.Errorf("%q: %+v", c.lines, causes)
+		}
+	}
+}
+
+// TestRefusedFileBesideOutage: the news has it if it is on a host with a cause, and does not call it one.
+func TestRefusedFileBesideOutage(t *testing.T) {
+	for host, want := range map[string]bool{"web-1": true, "web-2": false} {
+		s := newStory(t)
+		s.read("raise web-1 no-backend listener=front")
+		s.read("raise " + host + " file-refused detail=typo")
+		s.outcome()
+		v := Assess(s.Cluster).Verdict()
+		text := strings.Join(v.Explanation(), "\n")
+		if len(v.Causes) != 1 || strings.Contains(text, "\nAlso: "+host+" keeps its previous configuration: typo\nWhat to do: Unless") != want {
+			t.Errorf("%s: %s", host, text)
+		}
+	}
+}

@@ -23,6 +23,8 @@ type Verdict struct {
 	State  availability.State `json:"state,omitzero"`
 	Since  time.Time          `json:"since,omitzero"`
 	Causes []Finding          `json:"causes,omitempty"`
+	// Also has the refused files of the hosts with a cause. They prove nothing, but those hosts do not run what their files say.
+	Also []Finding `json:"also,omitempty"`
 	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool `json:"or_earlier,omitempty"`
 	// OrLater reports that Since is only the last good check or poll, and that the state may have begun much later.
