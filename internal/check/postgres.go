@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"murakumo/internal/check/expr"
+	"murakumo/internal/lib/pglogin"
 )
 
 func init() { newProbe["postgres_check"] = postgresCheck }
@@ -192,13 +193,5 @@ func postgresError(err error) error {
 		}
 		return err
 	}
-	if e, ok := errors.AsType[*pgconn.ConnectError](err); ok {
-		// It joins the errors of all attempts, here one, which repeats the address.
-		if joined, ok := e.Unwrap().(interface{ Unwrap() []error }); ok && len(joined.Unwrap()) == 1 {
-			if cause := errors.Unwrap(joined.Unwrap()[0]); cause != nil {
-				err = cause
-			}
-		}
-	}
-	return errors.New(shorten(err.Error()))
+	return errors.New(shorten(pglogin.Cause(err).Error()))
 }

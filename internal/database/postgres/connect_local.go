@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/pglogin"
 )
 
 // localConnector opens superuser sessions on this host's server.
@@ -93,7 +93,7 @@ func (lc *localConnector) login(ctx context.Context, p postmaster, name, databas
 		return lc.data.Owner.Dial(ctx, p.socket())
 	}
 	c, err := open(ctx, cfg, use)
-	err = withoutPlaceholder(err)
+	err = pglogin.Cause(err)
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
 		err = refused
 	} else if failed, ok := errors.AsType[*net.OpError](err); ok && isDialFailure(failed) {
@@ -108,20 +108,6 @@ func (lc *localConnector) login(ctx context.Context, p postmaster, name, databas
 	}
 	c.server = p.pid
 	return c, nil
-}
-
-// withoutPlaceholder returns the cause of a failed login. pgconn wraps it in the host of the
-// configuration, which is not the socket that was dialled.
-func withoutPlaceholder(err error) error {
-	attempts, ok := errors.AsType[interface {
-		error
-		Unwrap() []error
-	}](err)
-	if _, isLogin := errors.AsType[*pgconn.ConnectError](err); !isLogin || !ok {
-		return err
-	}
-	attempt := attempts.Unwrap()[0] // there is one host
-	return cmp.Or(errors.Unwrap(attempt), attempt)
 }
 
 // isDialFailure reports whether the socket of the server could not be opened.
