@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/lib/wake"
 )
 
 // rereadPause is the time between two readings that failed checks cause. A reading parses hundreds of certificates.
@@ -32,7 +34,7 @@ var authorities systemAuthorities
 type systemAuthorities struct {
 	first  sync.Once
 	pool   atomic.Pointer[x509.CertPool] // nil: no check has needed them
-	wanted atomic.Int64                  // the calls of reread that no reading has served yet
+	wanted atomic.Pointer[wake.Signal]   // wakes FollowAuthorities; nil: that does not run
 	missed atomic.Pointer[time.Time]     // when an unknown authority caused a reading last
 }
 
@@ -48,7 +50,7 @@ func (a *systemAuthorities) get() *x509.CertPool {
 	return a.pool.Load()
 }
 
-// rereadIfUnknown begins a reading if a check has failed for an unknown authority. A later check gets the result.
+// rereadIfUnknown asks for a reading if a check has failed for an unknown authority. A later check gets the result.
 func (a *systemAuthorities) rereadIfUnknown(err error) {
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); !unknown {
 		return
@@ -59,18 +61,31 @@ func (a *systemAuthorities) rereadIfUnknown(err error) {
 	}
 }
 
-// reread begins a reading, after the one that may be under way. If it finds nothing, the earlier authorities stay.
+// reread asks for a reading, after the one that may be under way.
 func (a *systemAuthorities) reread() {
-	if a.pool.Load() == nil || a.wanted.Add(1) > 1 {
-		return
+	if wanted := a.wanted.Load(); wanted != nil && a.pool.Load() != nil {
+		wanted.Set()
 	}
-	go func() { // a file system that hangs keeps this one goroutine, and no probe
-		for calls := a.wanted.Load(); calls > 0; calls = a.wanted.Add(-calls) {
+}
+
+// FollowAuthorities does the readings that reloads and failed checks ask for, until ctx is done. So no
+// probe waits for the disk. If a reading finds nothing, the earlier authorities stay.
+func FollowAuthorities(ctx context.Context) error {
+	wanted := wake.New()
+	authorities.wanted.Store(&wanted)
+	defer authorities.wanted.CompareAndSwap(&wanted, nil)
+	for {
+		if authorities.pool.Load() != nil { // a check may have asked before this began
 			if pool, found := readAuthorities(); found {
-				a.pool.Store(pool)
+				authorities.pool.Store(pool)
 			}
 		}
-	}()
+		select {
+		case <-wanted:
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 // readAuthorities reads what crypto/x509 would: the first file that exists, and all in the folders.

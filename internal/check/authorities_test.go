@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/lib/task"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -19,6 +20,7 @@ func TestAuthoritiesChange(t *testing.T) {
 	probe := compile(t, "https_get '/', [200], "+itoa(httpsServer(t, newCA.sign(t, time.Now().Add(time.Hour), "127.0.0.1"))))
 	authorities.get()
 	authorities.missed.Store(nil) // other tests have met unknown ones
+	defer task.Start(t.Context(), FollowAuthorities).End()
 
 	folder := t.TempDir()
 	t.Setenv("SSL_CERT_DIR", folder)
