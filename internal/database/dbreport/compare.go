@@ -110,7 +110,7 @@ func (hosts Hosts) names(between string) string {
 }
 
 // Examined returns the examination of the primary, the zero value if there is none, and the
-// replicas that were examined.
+// replicas whose examinations can be compared with it.
 func (hosts Hosts) Examined() (primary Examination, replicas Hosts) {
 	for _, h := range hosts {
 		switch x := h.Examined; {
@@ -121,7 +121,7 @@ func (hosts Hosts) Examined() (primary Examination, replicas Hosts) {
 			replicas = append(replicas, h)
 		}
 	}
-	return primary, replicas
+	return primary, replicas.filter(func(h Host) bool { return h.Examined.isComparable(primary) })
 }
 
 // HaveLostData reports whether no running host has data, although an operator has adopted some.

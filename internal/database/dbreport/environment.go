@@ -142,11 +142,16 @@ func (x Examination) collationDifferences(primary Examination) (all []string) {
 // takeover.
 func (hosts Hosts) environmentProblems(alias string) (all List) {
 	primary, _ := hosts.Examined()
-	var examined []Examination
 	for _, h := range hosts {
-		examined = append(examined, h.Examined)
-	}
-	for _, h := range hosts {
+		if !h.Examined.isComparable(primary) {
+			continue
+		}
+		var examined []Examination
+		for _, other := range hosts {
+			if other.Examined.isComparable(h.Examined) {
+				examined = append(examined, other.Examined)
+			}
+		}
 		found := func(row problem.Typed[problem.AliasDetail], details ...string) problem.Problem {
 			return row.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(details, "; ")}).At(h.Address)
 		}

@@ -67,6 +67,8 @@ type Examination struct {
 
 	// The daemon fills in the remaining fields.
 
+	// Held is when the server was seen to have what hosts compare. Earlier releases do not send it.
+	Held Period `json:"held,omitzero"`
 	// MayDiffer is the key may-differ of the host.
 	MayDiffer []string `json:"may_differ,omitempty"`
 	// FailsClients is why a primary fails clients that the last primary served.

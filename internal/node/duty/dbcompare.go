@@ -93,17 +93,34 @@ func (c *comparer) forgetReference() {
 	c.reference, c.referenceHost = dbreport.Examination{}, netip.Addr{}
 }
 
-// askOthers returns the other living data hosts, and their examinations. A host that does not respond
-// has the zero value.
-func (c *comparer) askOthers(ctx context.Context) (hosts []netip.Addr, all []dbreport.Examination) {
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
-	defer cancel()
+// livingOthers returns the other data hosts that are alive.
+func (c *comparer) livingOthers() (hosts []netip.Addr) {
 	view := c.Catalog.View()
 	for _, h := range exclusive.Others(view, c.name) {
 		if member, _ := view.Member(h); member.Status == catalog.Alive {
 			hosts = append(hosts, h)
 		}
 	}
+	return hosts
+}
+
+// reexamineOthers lets the other hosts examine their servers now. One that does not respond keeps its last examination.
+func (c *comparer) reexamineOthers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	for _, h := range c.livingOthers() {
+		asking.Go(func() { _, _ = ExamineRequest.Ask(ctx, c.Peers, h, c.name) })
+	}
+	asking.Wait()
+}
+
+// askOthers returns the other living data hosts, and their examinations. A host that does not respond
+// has the zero value.
+func (c *comparer) askOthers(ctx context.Context) (hosts []netip.Addr, all []dbreport.Examination) {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	hosts = c.livingOthers()
 	all = make([]dbreport.Examination, len(hosts))
 	var asking sync.WaitGroup
 	for i, h := range hosts {

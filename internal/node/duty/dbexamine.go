@@ -108,7 +108,11 @@ func (e *examiner) examine(ctx context.Context) error {
 		return err
 	}
 	x.Closed = closed
-	e.comparer.compare(ctx, e.record(x, run))
+	x, isNews := e.record(x, run, began)
+	if isNews { // the others may have had the same change since their last examinations
+		e.comparer.reexamineOthers(ctx)
+	}
+	e.comparer.compare(ctx, x)
 	return nil
 }
 
@@ -116,21 +120,27 @@ func (e *examiner) examine(ctx context.Context) error {
 func (e *examiner) examineAgain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
-	run := e.runner.State().Server.RunID
+	run, began := e.runner.State().Server.RunID, time.Now()
 	x, err := e.server.Examine(ctx)
 	if err == nil {
 		x.Closed = slices.DeleteFunc(slices.Clone(e.known().Closed), func(c dbreport.Closed) bool { return c.Primary })
-		e.record(x, run)
+		e.record(x, run, began)
 	}
 	return err
 }
 
-// record completes and keeps an examination that has worked in a run of the server.
-func (e *examiner) record(x dbreport.Examination, run string) dbreport.Examination {
+// record completes and keeps an examination that has worked in a run of the server. isNews reports
+// that something has changed that hosts compare.
+func (e *examiner) record(x dbreport.Examination, run string, began time.Time) (_ dbreport.Examination, isNews bool) {
 	x.Alias, x.MayDiffer = e.name, e.duty.cfg.Load().Database.MayDiffer
+	x.Held = dbreport.Period{First: began, Last: time.Now()}
+	earlier := e.examined.Load()
+	if isNews = earlier == nil || !x.Repeats(earlier.Examination); !isNews {
+		x.Held.First = earlier.Held.First
+	}
 	e.examined.Store(&examination{Examination: x, run: run})
 	e.failed.Store(nil)
-	return x
+	return x, isNews
 }
 
 // recordFailure makes a failed examination a problem until one works. s is the state at its start.
