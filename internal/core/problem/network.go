@@ -27,6 +27,12 @@ var (
 		Title:    "{host}: {link}",
 		Remedy:   "Look there at the cable, its port on the switch, and the interface with its netmask: ip addr",
 	})
+	// Nothing shows which checks need the loopback, so it explains none.
+	LoopbackDown = Define[None](Row{
+		Code: "loopback-down", Kind: KindUnreachable, Severity: Warning,
+		Title: "the loopback interface of {host} is down", Reason: "no program or check there can connect to an address of that host",
+		Remedy: "Run there: ip link set lo up",
+	})
 	DefaultRouteLost = Define[LostRoute](Row{
 		Code: "default-route-lost", Kind: KindService, Severity: Warning, Clients: SomeClients, After: settling, NoticedLate: true,
 		Title: "{host} has lost its default route for {family}", Reason: "clients of {alias} that it reached by that route get no response",

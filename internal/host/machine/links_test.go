@@ -35,3 +35,18 @@ func TestWatchLinks(t *testing.T) {
 	}
 	await("a new interface")
 }
+
+func TestLoopbackIsDown(t *testing.T) {
+	if !needs.OwnNetwork(t) {
+		return
+	}
+	if !LoopbackIsDown() {
+		t.Error("it is up in a new network")
+	}
+	if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "lo"}}); err != nil {
+		t.Fatal(err)
+	}
+	if LoopbackIsDown() {
+		t.Error("it is still down")
+	}
+}

@@ -44,6 +44,12 @@ func LinkProblem(a netip.Addr) string {
 	return ""
 }
 
+// LoopbackIsDown reports whether the loopback interface is down. Then no program reaches another one on this machine by any address.
+func LoopbackIsDown() bool {
+	links, _ := net.Interfaces()
+	return slices.ContainsFunc(links, func(l net.Interface) bool { return l.Flags&(net.FlagLoopback|net.FlagUp) == net.FlagLoopback })
+}
+
 // RouteProblem returns why the kernel has no route from one address to another. It sends nothing.
 func RouteProblem(from netip.Addr, to netip.AddrPort) string {
 	conn, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(from, 0)), net.UDPAddrFromAddrPort(to))

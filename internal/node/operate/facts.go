@@ -182,6 +182,9 @@ func (c *Commands) networkProblems() []problem.Problem {
 			down.Explains = slices.Concat(down.Explains, problem.OfBackends)
 			all = append(all, down)
 		}
+		if machine.LoopbackIsDown() {
+			all = append(all, problem.LoopbackDown.With(problem.None{}))
+		}
 		all = append(all, c.lostRoutes()...)
 	}
 	for m := range v.Members() {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"murakumo/internal/host/machine"
 )
 
 // aliveTimeout is how long one query of Alive waits for its response.
@@ -17,17 +19,23 @@ const aliveTimeout = time.Second
 
 // Alive sends a query to each socket of the server, over UDP and TCP in turn, and retries until ctx is done. It returns nil
 // when all sockets responded, whatever the response. An address that this host cannot reach, because its interface is gone,
-// counts as responding.
+// counts as responding. So do all while the loopback is down: the server may serve other hosts, and a restart repairs nothing.
 func (s *Server) Alive(ctx context.Context) error {
-	// Class CH is refused at once, without the table or an upstream.
-	q := new(dns.Msg).SetQuestion("alive.murakumo.", dns.TypeTXT)
-	q.Question[0].Qclass = dns.ClassCHAOS
+	q := aliveQuery()
 	for _, k := range s.sockets {
 		if err := probe(ctx, k.reachable(), q); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// aliveQuery returns the query of Alive.
+func aliveQuery() *dns.Msg {
+	// Class CH is refused at once, without the table or an upstream.
+	q := new(dns.Msg).SetQuestion("alive.murakumo.", dns.TypeTXT)
+	q.Question[0].Qclass = dns.ClassCHAOS
+	return q
 }
 
 // reachable returns the address by which this host reaches the socket.
@@ -41,9 +49,9 @@ func (k socket) reachable() netip.AddrPort {
 	return netip.AddrPortFrom(netip.IPv6Loopback(), k.addr.Port())
 }
 
-// probe sends a query until there is a response or ctx is done.
+// probe sends a query until there is a response, the loopback is down, or ctx is done.
 func probe(ctx context.Context, at netip.AddrPort, q *dns.Msg) error {
-	for try := 0; ; try++ {
+	for try := 0; !machine.LoopbackIsDown(); try++ {
 		err := probeOnce(ctx, []string{"udp", "tcp"}[try%2], at, q)
 		if !isDead(err) {
 			return nil
@@ -52,6 +60,7 @@ func probe(ctx context.Context, at netip.AddrPort, q *dns.Msg) error {
 			return fmt.Errorf("dns: no response from %v over UDP or TCP: %w", at, err)
 		}
 	}
+	return nil
 }
 
 // isDead reports whether an error means that the server does not work: no response in time, or no socket. Other errors are

@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"murakumo/internal/config"
 	"murakumo/internal/serve/dns/dnstest"
+	"murakumo/internal/testkit/needs"
 )
 
 func TestAlive(t *testing.T) {
@@ -63,5 +65,27 @@ func TestIsDead(t *testing.T) {
 		if got := isDead(c.err); got != c.want {
 			t.Errorf("%v: got %v", c.err, got)
 		}
+	}
+}
+
+// With the loopback down, a query to 127.0.0.1 leaves by the default route, and gets no response. A restart would not help.
+func TestAliveWithoutLoopback(t *testing.T) {
+	if !needs.OwnNetwork(t) {
+		return
+	}
+	s := newServer(t, Config{DNS: config.DNS{Bind: []netip.Addr{netip.IPv4Unspecified()}}})
+	dnstest.Fatal(t, s.Listen())
+	link := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "switch"}
+	address, _ := netlink.ParseAddr("10.0.0.1/24")
+	dnstest.Fatal(t, netlink.LinkAdd(link))
+	dnstest.Fatal(t, netlink.AddrAdd(link, address))
+	dnstest.Fatal(t, netlink.LinkSetUp(link))
+	dnstest.Fatal(t, netlink.RouteAdd(&netlink.Route{LinkIndex: link.Index, Gw: []byte{10, 0, 0, 254}}))
+	dnstest.Fatal(t, netlink.LinkSetDown(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "lo"}}))
+
+	soon, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := s.Alive(soon); err != nil {
+		t.Error(err)
 	}
 }
