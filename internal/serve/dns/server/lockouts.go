@@ -11,7 +11,7 @@ import (
 	local "murakumo/internal/serve/dns"
 )
 
-// lockouts notes clients in a private subnet of this machine that a reload has locked out, and that still ask.
+// lockouts notes clients on this machine or in a private subnet of it that a reload has locked out, and that still ask.
 type lockouts struct {
 	limit  loglimit.Limit
 	latest atomic.Pointer[lockout]
@@ -46,13 +46,26 @@ type lockout struct {
 // noteLockout takes a client that was refused for lack of a permission.
 func (s *Server) noteLockout(p *policy, client netip.Addr, lacks permission) {
 	client = client.Unmap()
-	if earlier := p.earlier[lacks.key]; earlier == nil || !client.IsPrivate() || !lacks.admits(earlier, client) {
+	if earlier := p.earlier[lacks.key]; earlier == nil || !lacks.admits(earlier, client) {
 		return
 	}
-	if subnet, near := s.own.subnetOf(client); near && s.lockouts.limit.Allow() {
+	if subnet, near := s.nearSubnet(client); near && s.lockouts.limit.Allow() {
 		s.lockouts.latest.Store(&lockout{lacks, client})
 		s.lockouts.raised.Raise(problem.LockedOut.With(problem.Lockout{Key: lacks.key, Client: client, Subnet: subnet}))
 	}
+}
+
+// nearSubnet returns the subnet of a client that is no stranger: it is on this machine, or in a private subnet of it.
+func (s *Server) nearSubnet(client netip.Addr) (netip.Prefix, bool) {
+	switch {
+	case client.IsLoopback() && client.Is4():
+		return netip.PrefixFrom(client, 8).Masked(), true
+	case client.IsLoopback():
+		return netip.PrefixFrom(client, client.BitLen()), true
+	case client.IsPrivate():
+		return s.own.subnetOf(client)
+	}
+	return netip.Prefix{}, false
 }
 
 // problems returns the problem of these clients, unless the latest one is admitted again.

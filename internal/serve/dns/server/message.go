@@ -123,7 +123,9 @@ func (s *Server) handle(raw, buf []byte, from netip.AddrPort, tcp bool) result {
 	}
 	switch {
 	case !p.rules.MayQuery(from.Addr()):
-		s.noteLockout(p, from.Addr(), toQuery)
+		if question.Qclass == dns.ClassINET { // the self-check has another class, and is no client
+			s.noteLockout(p, from.Addr(), toQuery)
+		}
 		return respond(dns.RcodeRefused, errNotAllowed)
 	case sig != nil:
 		return result{response: q.refuseKey(buf, sig)}

@@ -103,3 +103,18 @@ func TestLockouts(t *testing.T) {
 		problemtest.Want(t, s.Problems, "locked-out allow-recursion")
 	})
 }
+
+// Programs on the host itself are clients, too. The daemon's self-check is none.
+func TestLockoutsOfLoopback(t *testing.T) {
+	for _, client := range []string{"127.0.0.1", "::1"} {
+		view := dnstest.Table(t, dnstest.House)
+		s := New(Config{Log: quiet(), DNS: config.DNS{MaxIPNum: 8}}, func() *catalog.View { return view })
+		s.own.read = func() ([]net.Addr, error) { return nil, nil }
+		s.Change(config.DNS{MaxIPNum: 8, AllowQuery: []netip.Prefix{netip.MustParsePrefix("10.9.0.0/25")}}, "")
+		from := netip.AddrPortFrom(netip.MustParseAddr(client), 5353)
+		s.handle(dnstest.Pack(t, aliveQuery()), nil, from, false)
+		problemtest.Want(t, s.Problems)
+		s.handle(dnstest.Pack(t, dnstest.Question("example.org.", dns.TypeA)), nil, from, false)
+		problemtest.Want(t, s.Problems, "locked-out "+client)
+	}
+}
