@@ -60,7 +60,7 @@ func TestCommandsIn(t *testing.T) {
 }
 
 // TestCommandsOfRows: an argument of a command in a problem or a fault has a type that no other user fills.
-// The names of hosts and aliases are checked names of the cluster.
+// The names of hosts and aliases are checked names of the cluster, and get quotes where they need them.
 func TestCommandsOfRows(t *testing.T) {
 	texts := map[problem.Code][]string{}
 	for _, r := range problem.Table() {
@@ -87,7 +87,8 @@ func TestCommandsOfRows(t *testing.T) {
 }
 
 // TestCommandsOfTexts: in all other texts, an argument of a command is a number or a shell.Word, or the list says
-// who chooses it. The arguments of mrkmctl are names and addresses of the cluster.
+// who chooses it. The arguments of mrkmctl are names and addresses of the cluster. Texts about
+// any service quote those, too, because of names such as *.apps. Databases and exclusive services have no such names.
 func TestCommandsOfTexts(t *testing.T) {
 	const listPath = "testdata/commands.txt"
 	list, err := os.ReadFile(listPath)
@@ -102,6 +103,7 @@ func TestCommandsOfTexts(t *testing.T) {
 	}
 	// The programs for clouds read only their own flags and environment, the routes of the kernel, and the cloud.
 	exempt := regexp.MustCompile(`_test\.go$|/testkit/|/[a-z0-9]+test/|/internal/ec2/|/murakumo-ec2/`)
+	ofAnyService := regexp.MustCompile(`/internal/report/|/operate/(orders|move|prepare)\.go$`)
 	check := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || exempt.MatchString(path) {
 			return err
@@ -109,7 +111,7 @@ func TestCommandsOfTexts(t *testing.T) {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		for _, text := range builtTexts(file) {
 			for _, command := range commandsIn(text) {
-				if !strings.Contains(command, unchecked) || strings.HasPrefix(command, "mrkmctl ") {
+				if !strings.Contains(command, unchecked) || strings.HasPrefix(command, "mrkmctl ") && !ofAnyService.MatchString(path) {
 					continue
 				}
 				key := strings.TrimPrefix(filepath.Dir(path), "../../") + " | " + command

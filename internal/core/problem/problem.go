@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"murakumo/internal/lib/shell"
 )
 
 // Problem is a row with its arguments.
@@ -164,6 +166,7 @@ func (w Words) Text() string {
 // faults leave the reason, and replace the remedy of the row.
 func (p Problem) Words(host, peers string) Words {
 	fill := func(text string) string {
+		text = shell.QuoteIn(shell.QuoteIn(text, "{alias}", p.Alias), "{to}", p.Arguments["to"])
 		return placeholder.ReplaceAllStringFunc(text, func(found string) string {
 			switch name := found[1 : len(found)-1]; name {
 			case "host":

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"murakumo/internal/lib/terminal"
 )
 
 // Trusted is a part of a command that no other user has chosen.
@@ -26,6 +28,17 @@ func Word(text string) Trusted {
 		return Trusted(text)
 	}
 	return Trusted("'" + strings.ReplaceAll(text, "'", `'\''`) + "'")
+}
+
+// QuoteIn replaces a placeholder in the commands of a text, if its name needs quotes there, as *.apps does.
+// The caller fills in all other places.
+func QuoteIn(text, placeholder, name string) string {
+	if name == "" || isPlain(name) {
+		return text
+	}
+	return terminal.ReplaceCommands(text, func(command string) string {
+		return strings.ReplaceAll(command, placeholder, string(Word(name)))
+	})
 }
 
 // Shown returns a path that another user may have chosen, for a sentence. An odd one is quoted,

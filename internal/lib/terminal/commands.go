@@ -59,6 +59,14 @@ func commandSpans(text string) (all [][2]int) {
 	}
 }
 
+// ReplaceCommands returns a text in which replace has changed each command.
+func ReplaceCommands(text string, replace func(command string) string) string {
+	for _, span := range slices.Backward(commandSpans(text)) {
+		text = text[:span[0]] + replace(text[span[0]:span[1]]) + text[span[1]:]
+	}
+	return text
+}
+
 // Commands returns the commands that some sentences name, each once.
 func Commands(sentences ...string) (all []string) {
 	text := strings.Join(sentences, "\n")

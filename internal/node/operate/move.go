@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 )
@@ -142,12 +143,12 @@ func (c *Commands) confirmCloud(ctx context.Context, alias string, host catalog.
 			doubt = " (" + r.Doubt + ")"
 		}
 		if began = began || r != nil && !r.Released; began && r != nil && r.Released {
-			return control.Step{Alias: alias, Text: "NOT MOVED, because the cloud did not move the address" + doubt + ". " + c.label(host) + " has given the service up: mrkmctl why " + alias, Failed: true}
+			return control.Step{Alias: alias, Text: "NOT MOVED, because the cloud did not move the address" + doubt + ". " + c.label(host) + " has given the service up: mrkmctl why " + string(shell.Word(alias)), Failed: true}
 		}
 		select {
 		case <-time.After(cloudPoll):
 		case <-ctx.Done():
-			return control.Step{Alias: alias, Text: "the cloud has NOT MOVED the address yet" + doubt + ": mrkmctl why " + alias, Failed: true}
+			return control.Step{Alias: alias, Text: "the cloud has NOT MOVED the address yet" + doubt + ": mrkmctl why " + string(shell.Word(alias)), Failed: true}
 		}
 	}
 }
@@ -177,7 +178,7 @@ func (c *Commands) moveEnds(
 	}
 	active := s.Select(roster.Candidate.HasDuty)
 	if len(active) != 1 {
-		return refuse("%s is active on %d hosts now; mrkmctl why %[1]s", s.Name, len(active))
+		return refuse("%s is active on %d hosts now; mrkmctl why %s", s.Name, len(active), shell.Word(s.Name))
 	}
 	next, _ := s.Standby()
 	if from, target = active[0].Host, next.Address; to != "" {
@@ -188,9 +189,10 @@ func (c *Commands) moveEnds(
 	switch next, publishes := s.Candidate(target); {
 	case target == from.Address:
 	case !target.IsValid() && c.failing(s.Name, found) != "":
-		return refuse("no other host can take over %s: %s. Correct that, or name a host: mrkmctl move %[1]s HOST --force", s.Name, c.failing(s.Name, found))
+		return refuse("no other host can take over %s: %s. Correct that, or name a host: mrkmctl move %s HOST --force",
+			s.Name, c.failing(s.Name, found), shell.Word(s.Name))
 	case !target.IsValid():
-		return refuse("no other host can take over %s; mrkmctl why %[1]s says why", s.Name)
+		return refuse("no other host can take over %s; mrkmctl why %s says why", s.Name, shell.Word(s.Name))
 	case !publishes:
 		return refuse("%s does not have the service %s", c.label(target), s.Name)
 	case found.onlyFails(next) && force:
@@ -233,10 +235,10 @@ func versionOf(v *catalog.View, host catalog.Owner) uint64 {
 // hindrance returns why a host is not ready to take over an alias.
 func (c *Commands) hindrance(ctx context.Context, alias string, host roster.Candidate) string {
 	if host.Reserved {
-		return "it never takes over by itself. To make it the primary all the same, run there: mrkmctl promote " + alias
+		return "it never takes over by itself. To make it the primary all the same, run there: mrkmctl promote " + string(shell.Word(alias))
 	}
 	if f, found := c.Assess(ctx).Hindrance(alias, host.Address); found {
 		return f.Text
 	}
-	return "mrkmctl why " + alias + " tells the reason"
+	return "mrkmctl why " + string(shell.Word(alias)) + " tells the reason"
 }

@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 )
@@ -239,7 +240,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		case !hasNext:
 			steps = append(steps, staysHere(name))
 			if failing := c.failing(name, found); failing != "" {
-				say("%s. Correct that, or run: mrkmctl move %s HOST --force", failing, name)
+				say("%s. Correct that, or run: mrkmctl move %s HOST --force", failing, shell.Word(name))
 			}
 		case o.DryRun:
 			to, waits := c.preview(ctx, s, me.Address, next.Address, false)
@@ -312,7 +313,7 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owner, begin time.Time) control.Step {
 	changing := time.Now() // when a node was taking over or releasing the duty last
 	watch := &targetWatch{alias: name, target: wanted}
-	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl why " + name, Failed: true}
+	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl why " + string(shell.Word(name)), Failed: true}
 	for {
 		view := c.View()
 		idle := !wanted.IsValid() && time.Since(changing) >= idleTime // the others may not respond
@@ -324,7 +325,7 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 			case n.Refused && n.Address == wanted:
 				return control.Step{Alias: name, Text: "NOT MOVED, because the arbiter does not let " + n.Label() + " become active: mrkmctl arbiter", Failed: true}
 			case n.Role == roster.Failed && n.Address == wanted:
-				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.takeoverFailure(ctx, name, n.Address) + " on " + n.Label() + ". Another host takes over again: mrkmctl why " + name, Failed: true}
+				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.takeoverFailure(ctx, name, n.Address) + " on " + n.Label() + ". Another host takes over again: mrkmctl why " + string(shell.Word(name)), Failed: true}
 			case n.Role == roster.Active && (n.Address == wanted || !wanted.IsValid() && !n.Own):
 				return control.Step{Alias: name, Text: fmt.Sprintf("%s is active, %.1f s after the command", n.Label(), time.Since(begin).Seconds())}
 			case n.Role == roster.Starting, n.Role == roster.Stopping:
@@ -338,7 +339,7 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 		if wanted.IsValid() {
 			if why := c.whyLost(ctx, watch); why != "" {
 				_ = c.failed(ctx, name, "move it to "+c.label(wanted), errors.New("that host "+why))
-				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.label(wanted) + " " + why + ". The other hosts may serve again: mrkmctl why " + name, Failed: true}
+				return control.Step{Alias: name, Text: "NOT MOVED, because " + c.label(wanted) + " " + why + ". The other hosts may serve again: mrkmctl why " + string(shell.Word(name)), Failed: true}
 			}
 			interval = targetInterval
 		}

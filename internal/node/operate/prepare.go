@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/runner"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
 )
@@ -69,10 +70,10 @@ func (c *Commands) prepare(ctx context.Context, s roster.Service, from, planned 
 	to, err := c.handover(ctx, s.Name, from, hostIf(only, planned)).Prepare(ctx)
 	switch {
 	case errors.Is(err, runner.ErrNoCandidate):
-		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: mrkmctl why %[1]s", s.Name, c.label(from), err)
+		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: mrkmctl why %s", s.Name, c.label(from), err, shell.Word(s.Name))
 	case err != nil:
 		return to, control.Errorf(control.Conflict, "%s stays on %s, because clients would have to wait for %w. Nothing was changed. "+
-			"Try again later, or wait longer than %v: mrkmctl move %[1]s --for 10m", s.Name, c.label(from), err, limit)
+			"Try again later, or wait longer than %v: mrkmctl move %s --for 10m", s.Name, c.label(from), err, limit, shell.Word(s.Name))
 	}
 	return cmp.Or(to, planned), nil
 }

@@ -70,3 +70,18 @@ func TestCommandsInRemedies(t *testing.T) {
 		t.Errorf("the remedies have only %d commands of mrkmctl", parsed)
 	}
 }
+
+// TestWildcardInRemedies: a shell would replace *.apps by the names of files. Sentences have no quotes.
+func TestWildcardInRemedies(t *testing.T) {
+	for _, row := range problem.Table() {
+		words := problem.Problem{Row: row, Alias: "*.apps"}.Words("srv1", "srv2")
+		for _, command := range terminal.Commands(words.Reason, words.Remedy) {
+			if strings.Contains(command, " *.apps") {
+				t.Errorf("%s: %q lacks quotes", row.Code, command)
+			}
+		}
+		if strings.Contains(words.Title, "'*.apps'") {
+			t.Errorf("%s: %q has quotes", row.Code, words.Title)
+		}
+	}
+}

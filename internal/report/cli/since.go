@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/why"
 )
@@ -34,7 +35,7 @@ func printHistory(c *call) error {
 			if len(h.Incidents) == 0 {
 				return h.Short()
 			}
-			return fmt.Sprintf("%sIn full: mrkmctl why %s --since %q\n", h.Short(), cmp.Or(c.arg(0), "all"), since.Format("2006-01-02 15:04"))
+			return fmt.Sprintf("%sIn full: mrkmctl why %s --since %q\n", h.Short(), shell.Word(cmp.Or(c.arg(0), "all")), since.Format("2006-01-02 15:04"))
 		})
 	}
 	return showProse(c, history, err, why.History.Text)

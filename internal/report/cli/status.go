@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -337,9 +338,9 @@ func (v view) hosts(all []control.HostStatus) sheet {
 				notes[len(notes)-1] += " or earlier"
 			}
 		case h.Level != doctor.LevelOK:
-			notes = append(notes, string(h.Level)+": mrkmctl why "+h.Name)
+			notes = append(notes, string(h.Level)+": mrkmctl why "+string(shell.Word(h.Name)))
 		case len(h.Needed) > 0:
-			notes[len(notes)-1] += ": mrkmctl why " + h.Name
+			notes[len(notes)-1] += ": mrkmctl why " + string(shell.Word(h.Name))
 		}
 		t.rows = append(t.rows, row{h.Level, []string{h.Name, h.State, h.Address.String(), some(h.Active), strings.Join(notes, ", ")}})
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/why"
 )
 
@@ -98,7 +99,7 @@ type Ending struct {
 // String returns the ending for people.
 func (e Ending) String() string {
 	if e.Next == "" {
-		return fmt.Sprintf("%s was active for %s, and no other host can take over: mrkmctl why %[2]s", e.Host, e.Alias)
+		return fmt.Sprintf("%s was active for %s, and no other host can take over: mrkmctl why %s", e.Host, e.Alias, shell.Word(e.Alias))
 	}
 	return fmt.Sprintf("%s was active for %s; %s is next to take over", e.Host, e.Alias, e.Next)
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"murakumo/internal/lib/shell"
 )
 
 // Order is a command about which nodes may be active.
@@ -89,7 +91,7 @@ func (o *Order) check() error {
 			return Errorf(Invalid, "alias: missing")
 		}
 		if o.Action == Pause && o.Seconds != 0 {
-			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl resume %s", o.Alias)
+			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl resume %s", shell.Word(o.Alias))
 		}
 	default:
 		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume, restart or replace, found %q", o.Action)

@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/shell"
 )
 
 // This file makes the verdict while clients notice a fault: the news, then its causes with their remedies.
@@ -29,7 +30,7 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 		v.Level = LevelCritical
 	}
 	if names := namesOf(worst); len(names) == 1 && worst[0].Kind != availability.Resolver {
-		v.Next += " " + names[0]
+		v.Next += " " + string(shell.Word(names[0]))
 	}
 	v.Since = commonSince(worst)
 	v.OrEarlier = slices.ContainsFunc(worst, func(s Standing) bool { return s.OrEarlier && s.Since.Equal(v.Since) })

@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 )
 
 // This file decides which remedies advise a move.
@@ -68,9 +69,9 @@ func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service)
 		if len(standbys) == 0 || slices.ContainsFunc(standbys, func(c roster.Candidate) bool { return !x.resolvesFor(c.Address, alias) }) {
 			continue
 		}
-		offer := "To try one: mrkmctl move " + alias
+		offer := "To try one: mrkmctl move " + string(shell.Word(alias))
 		if x.preempts(e.host, alias) {
-			offer = "To try one, run on " + x.name(e.host) + ": mrkmctl drain " + alias
+			offer = "To try one, run on " + x.name(e.host) + ": mrkmctl drain " + string(shell.Word(alias))
 		}
 		switch {
 		case strings.Contains(f.Remedy, offer):

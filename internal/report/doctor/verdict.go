@@ -10,6 +10,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/lib/shell"
 )
 
 // Verdict is the state of a cluster in one line. The terminal and the page begin with it.
@@ -63,7 +64,7 @@ func (a Assessment) Verdict() Verdict {
 		v.Text = allWork(a.Services) + ", but " + v.Text
 	}
 	if _, published := a.Service(worst.Alias); published {
-		v.Next += " " + worst.Alias
+		v.Next += " " + string(shell.Word(worst.Alias))
 	}
 	return v
 }
@@ -74,14 +75,14 @@ func (a Assessment) verdictWithoutProblems() Verdict {
 	for _, f := range a.quiet {
 		if f.Code == problem.CatchingUp.Code {
 			text := allWork(a.Services) + ", but " + f.Title
-			return Verdict{Level: LevelInfo, Text: text, Next: "mrkmctl why " + f.Alias}
+			return Verdict{Level: LevelInfo, Text: text, Next: "mrkmctl why " + string(shell.Word(f.Alias))}
 		}
 	}
 	for _, s := range a.Services {
 		for _, c := range s.Select(func(c roster.Candidate) bool { return c.IsAlive() && !c.Paused }) {
 			if a.Member(c.Address).Facts.Standings[s.Name].Role == dbreport.RoleHalted {
 				text := fmt.Sprintf("%s, but the replica of %s on %s follows no primary yet", allWork(a.Services), s.Name, c.Label())
-				return Verdict{Level: LevelInfo, Text: text, Next: "mrkmctl why " + s.Name}
+				return Verdict{Level: LevelInfo, Text: text, Next: "mrkmctl why " + string(shell.Word(s.Name))}
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/lib/shell"
 )
 
 // This file has the sentences about the data of a replicated database.
@@ -49,7 +50,7 @@ func (p *present) sayPause() {
 	}
 	if all != nil {
 		p.say("%s has been PAUSED on %s %s (%s).", p.Alias, list(names), p.since(all[0].Database.PausedSince), all[0].Database.Paused)
-		p.say("No server there is started, stopped, repaired or promoted until you run: mrkmctl resume %s", p.Alias)
+		p.say("No server there is started, stopped, repaired or promoted until you run: mrkmctl resume %s", shell.Word(p.Alias))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/journal"
 )
@@ -190,7 +191,7 @@ func (s *story) referToPresent(in *Incident) {
 			in.Again = append(in.Again, way)
 		}
 	}
-	in.Again = append(in.Again, "Not resolved. For what to do now: mrkmctl why "+s.alias)
+	in.Again = append(in.Again, "Not resolved. For what to do now: mrkmctl why "+string(shell.Word(s.alias)))
 }
 
 // addTroubles adds the problems that made an outage worse.

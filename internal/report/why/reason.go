@@ -10,6 +10,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/journal"
 )
 
@@ -173,7 +174,7 @@ func (t *timeline) fill(text string, r Reason, alias string) string {
 		"{node}", t.name(r.Node), "{other}", t.name(r.Other), "{hosts}", hosts, "{alias}", alias,
 		"{product}", r.Product, "{detail}", r.Detail,
 		"{user}", t.operator(r.User, r.From), "{keys}", strings.Join(r.Keys, ", "), "{seconds}", exactly(seconds(r.Seconds)),
-	).Replace(text)
+	).Replace(shell.QuoteIn(text, "{alias}", alias))
 }
 
 // short returns a reason in words, without its detail.

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
 )
@@ -272,7 +273,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 	case n.Preempt > 0:
 		p.say("%s has a better priority: it takes over again after it has been healthy for %s.", better.Label(), spell(seconds(n.Preempt)))
 	case better.Readiness == roster.Ready:
-		p.say("No automatic failback to %s (preempt is off on %s). To move it: mrkmctl move %s %[1]s", better.Label(), c.Label(), p.Alias)
+		p.say("No automatic failback to %s (preempt is off on %s). To move it: mrkmctl move %s %s", better.Label(), c.Label(), shell.Word(p.Alias), shell.Word(better.Label()))
 	default:
 		p.say("No automatic failback to %s (preempt is off on %s).", better.Label(), c.Label())
 	}
@@ -297,7 +298,7 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 	if p.mayBeLonger(o) {
 		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, o.atMost), p.clock(o.to))
 	}
-	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), p.Alias)
+	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), shell.Word(p.Alias))
 }
 
 func isBarred(c roster.Candidate) bool { return barredWords(c) != "" }

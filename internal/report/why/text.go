@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"murakumo/internal/lib/shell"
 )
 
 // shownEvents is how many events Text prints.
@@ -38,7 +40,7 @@ func (a Answer) Text(now time.Time) string {
 		writeEvents(&b, once.events(events), false, func(t time.Time) string { return stamp(now, t, true) })
 	}
 	if len(a.Incidents) > 0 {
-		fmt.Fprintf(&b, "\nLately (mrkmctl why %s --since 1d has more):\n", cmp.Or(a.Name, "all"))
+		fmt.Fprintf(&b, "\nLately (mrkmctl why %s --since 1d has more):\n", shell.Word(cmp.Or(a.Name, "all")))
 		writeIncidents(&b, a.Incidents, func(t time.Time) string { return stamp(now, t, false) })
 	}
 	return b.String()

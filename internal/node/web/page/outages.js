@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { model, matches, route } from './model.js';
 import { ago, clock, moment } from './time.js';
-import { card, copy, count, fold, icon, sentences } from './parts.js';
+import { card, copy, count, fold, icon, sentences, word } from './parts.js';
 import { picture } from './lanes.js';
 
 // The address of an incident has its subject and when it began. A link in a ticket works on every host.
@@ -70,7 +70,7 @@ export function latest(incidents) {
 function chosen() {
   const { name, at } = route(), i = linked();
   if (i) return card('outage', i.title, h('span.quiet', when(i)), story(i));
-  return h('p.card.empty', 'This is not among the latest incidents. On a host: ', h('code', `mrkmctl why ${name === 'hosts' ? 'all' : name} --since ${at}`));
+  return h('p.card.empty', 'This is not among the latest incidents. On a host: ', h('code', `mrkmctl why ${name === 'hosts' ? 'all' : word(name)} --since ${word(at)}`));
 }
 
 export function outages() {

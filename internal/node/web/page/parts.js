@@ -4,6 +4,9 @@ import { h, svg } from './dom.js';
 import { model } from './model.js';
 import { bounded } from './time.js';
 
+// word returns a name as one word of a command: a shell would expand *.apps.
+export const word = name => /^[\w./@+,:=-]*$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
+
 const ring = 'M8 2.5a5.5 5.5 0 1 0 0 11a5.5 5.5 0 0 0 0-11';
 const disc = 'M8 .5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15';
 

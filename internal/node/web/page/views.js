@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { model, route, isOutside } from './model.js';
 import { textPath } from './feed.js';
-import { card, copy } from './parts.js';
+import { card, copy, word } from './parts.js';
 import { overview, table } from './services.js';
 import { aliasOf } from './listeners.js';
 import { database } from './database.js';
@@ -27,7 +27,7 @@ function services() {
 function service() {
   const { name } = route(), found = !isOutside() && model.state.services.find(s => s.name === name);
   const listener = model.state.listeners.find(l => l.name === name);
-  const explanation = printed('why', 'Why', `mrkmctl why ${found || listener ? name : ''}`.trim());
+  const explanation = printed('why', 'Why', `mrkmctl why ${found || listener ? word(name) : ''}`.trim());
   if (!found) return [listener && table([], [listener], true), explanation];
   const listeners = model.state.listeners.filter(l => aliasOf(l) === name);
   const incidents = (model.past?.incidents || []).filter(i => i.aliases.includes(name));
