@@ -76,15 +76,29 @@ func FollowAuthorities(ctx context.Context) error {
 	defer authorities.wanted.CompareAndSwap(&wanted, nil)
 	for {
 		if authorities.pool.Load() != nil { // a check may have asked before this began
-			if pool, found := readAuthorities(); found {
-				authorities.pool.Store(pool)
-			}
+			authorities.readUntil(ctx)
 		}
 		select {
 		case <-wanted:
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// readUntil returns after a reading, or when ctx is done. Nothing can cancel a read on a file system
+// that hangs, so that is left behind, and the daemon stops in time.
+func (a *systemAuthorities) readUntil(ctx context.Context) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if pool, found := readAuthorities(); found {
+			a.pool.Store(pool)
+		}
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
 	}
 }
 

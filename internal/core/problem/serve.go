@@ -49,7 +49,7 @@ var (
 	})
 	LockedOut = Define[Lockout](Row{
 		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, EndsLate: true,
-		Title: "since a change of {key}, {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
+		Title: "since a change of {key}, DNS on {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
 		Remedy: "Correct {key} in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
 	})
 	NoUpstream = Define[Upstreams](Row{

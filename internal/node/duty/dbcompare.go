@@ -110,7 +110,7 @@ func (c *comparer) reexamineOthers(ctx context.Context) {
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, h := range c.livingOthers() {
-		asking.Go(func() { _, _ = ExamineRequest.Ask(ctx, c.Peers, h, c.name) })
+		asking.Go(func() { _, _ = ExamineIfCalmRequest.Ask(ctx, c.Peers, h, c.name) })
 	}
 	asking.Wait()
 }
@@ -175,6 +175,12 @@ type Comparison struct {
 func (d *Duties) handleExamine(ctx context.Context, _ netip.Addr, alias string) bool {
 	db := d.Database(alias)
 	return db != nil && isExamined(db.runner.State()) && db.examiner.examineAgain(ctx) == nil
+}
+
+// handleExamineIfCalm is handleExamine for a server that is not busy with a takeover, and whose commits do not wait.
+func (d *Duties) handleExamineIfCalm(ctx context.Context, from netip.Addr, alias string) bool {
+	db := d.Database(alias)
+	return db != nil && db.examiner.isCalm(db.runner.State()) && d.handleExamine(ctx, from, alias)
 }
 
 // handleCompare compares the last examination of a replica with the other hosts now.

@@ -79,9 +79,7 @@ func (e *examiner) run(ctx context.Context) {
 			continue
 		}
 		e.severed.Store(e.findSevered(ctx))
-		// While commits wait, MariaDB answers some questions later, and each of them would keep a connection until then.
-		s := e.runner.State()
-		if s.Server.Streaming || s.Phase == rules.Primary && !s.Summary(e.runner.Config).Blocked() {
+		if s := e.runner.State(); e.isCalm(s) {
 			err := e.examine(ctx)
 			if err != nil && schedule.hasFailed { // the server may have been busy once
 				e.recordFailure(s, err)
@@ -92,16 +90,22 @@ func (e *examiner) run(ctx context.Context) {
 	}
 }
 
+// isCalm reports whether the server may be examined although no operator has asked. While commits wait,
+// MariaDB answers some questions later, and each of them would keep a connection until then.
+func (e *examiner) isCalm(s rules.State) bool {
+	return s.Server.Streaming || s.Phase == rules.Primary && !s.Summary(e.runner.Config).Blocked()
+}
+
 // examine finds out what can be wrong with the server of this host, and which others it could not follow.
 func (e *examiner) examine(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
+	examining, cancel := context.WithTimeout(ctx, examineTimeout) // the questions to other hosts have their own limits
 	defer cancel()
 	run := e.runner.State().Server.RunID
 	var closed []dbreport.Closed
 	var reaching sync.WaitGroup
-	reaching.Go(func() { closed = e.findClosed(ctx) })
+	reaching.Go(func() { closed = e.findClosed(examining) })
 	began := time.Now()
-	x, err := e.server.Examine(ctx)
+	x, err := e.server.Examine(examining)
 	e.noteAttempt(began, err)
 	reaching.Wait()
 	if err != nil {

@@ -35,6 +35,8 @@ var (
 	RestartRequest = call.DeclareGuarded[RestartArgs, *dbreport.Member]("restart", func(a RestartArgs) string { return a.Alias })
 	// ExamineRequest makes a host examine its server now, and reports whether that has worked.
 	ExamineRequest = call.DeclareGuarded[string, bool]("examine", call.Alias)
+	// ExamineIfCalmRequest is ExamineRequest of a daemon, for which no operator waits. A server in trouble is left alone.
+	ExamineIfCalmRequest = call.DeclareGuarded[string, bool]("examine-if-calm", call.Alias)
 	// CompareRequest makes a replica compare its server with the others now. It returns nil if the
 	// host has no replica, or an earlier release.
 	CompareRequest = call.DeclareGuarded[string, *Comparison]("compare", call.Alias)
@@ -60,6 +62,7 @@ func (d *Duties) HandleRequests() {
 	CheckpointRequest.Handle(d.Peers, d.handleCheckpoint)
 	RestartRequest.Handle(d.Peers, d.handleRestart)
 	ExamineRequest.Handle(d.Peers, d.handleExamine)
+	ExamineIfCalmRequest.Handle(d.Peers, d.handleExamineIfCalm)
 	CompareRequest.Handle(d.Peers, d.handleCompare)
 	DatabasesRequest.Handle(d.Peers, d.handleDatabases)
 	cloudRequest.Handle(d.Peers, d.handleCloud)

@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/lease"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/control"
 )
 
@@ -181,7 +182,7 @@ func describeLease(v *catalog.View, s roster.Service, voters []control.Voter, l 
 	case o.Outcome == roster.OnlyCopy:
 		out.Obstacle = "no other host has all transactions"
 	case o.Outcome == roster.Attempt || s.Blocked:
-		out.Obstacle = "no other candidate is ready; mrkmctl why " + s.Name + " has the reason"
+		out.Obstacle = "no other candidate is ready; mrkmctl why " + string(shell.Word(s.Name)) + " has the reason"
 	default:
 		out.Obstacle = "no other candidate is running and healthy"
 	}

@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 )
 
 // This file sends the reader from a client check that fails to a known fault at the address that it tests.
@@ -54,7 +55,7 @@ func (x *search) suggestListener(check *fault) {
 		return
 	}
 	name := x.found[i].Arguments["listener"]
-	hint := "The listener " + name + " is down on {host}, too. If it is meant to serve {alias}, repair it first: mrkmctl why " + name + "."
+	hint := "The listener " + name + " is down on {host}, too. If it is meant to serve {alias}, repair it first: mrkmctl why " + string(shell.Word(name)) + "."
 	check.Remedy, check.Besides = hint+" "+check.Remedy, strings.TrimSpace(hint+" "+check.Besides)
 	mayHelp := func(c roster.Candidate) bool { return !isDown(name, c.Address) }
 	check.TryMove = check.TryMove && slices.ContainsFunc(x.Services, func(s roster.Service) bool {

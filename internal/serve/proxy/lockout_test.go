@@ -34,15 +34,17 @@ func TestLapsedSender(t *testing.T) {
 		name, story string
 		lapsed      bool
 	}{
-		{"the header is lost", "+.-.-.-.-", true},
-		{"two processes take turns at first", "+-+-.+-.-.-.-", true},
-		{"long after a stray client", "+-_+__________-.-.-.-", true},
-		{"the header is back", "+-.-.-.-+", false},
-		{"no clients any more", "+-.-.-.-_", false},
+		{"the header is lost", "+_+.-.-.-.-", true},
+		{"two processes take turns at first", "+_+-+-.+-.-.-.-", true},
+		{"long after a stray client", "+_+-_+__________-.-.-.-", true},
+		{"lost again after a rollback", "+_+.-.-.-.-...+_+.-.-.-.-", true},
+		{"the header is back", "+_+-.-.-.-+", false},
+		{"no clients any more", "+_+-.-.-.-_", false},
 		{"a scanner", "-.-.-.-.-.-", false},
-		{"a short scan from the sender", "+------.-", false},
-		{"rare strays", "+-_-_-_-", false},
-		{"a monitor beside an idle sender", "+-...-...+-...-...-...-", false},
+		{"a short scan from the sender", "+_+------.-", false},
+		{"rare strays", "+_+-_-_-_-", false},
+		{"a monitor beside an idle sender", "+_+-...-...+-...-...-...-", false},
+		{"a monitor just after the first client", "+.-...-...-", false},
 		{"a monitor before the first client", "-+.-...-...-", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,6 @@ const (
 	minResets, minLapse, maxLapsePause = 3, 3 * time.Second, 15 * time.Second
 	// senderReload is for how long the old and the new process of a sender may take turns.
 	senderReload = 5 * time.Second
-	// senderQuiet is after how long without a reset a sender starts afresh.
-	senderQuiet = 10 * time.Minute
 	// maxSenders bounds the memory. With more addresses, all are forgotten.
 	maxSenders = 4096
 )
@@ -27,10 +25,11 @@ type senders struct {
 }
 
 type sender struct {
-	wasServed bool
-	// isMixed reports that valid headers come between its resets, as from a load balancer with a monitor on its host.
-	isMixed               bool
-	firstReset, lastReset time.Time // since it has started afresh
+	// isProven reports that it has sent a valid header after maxLapsePause without a reset. So a monitor
+	// on its host, which sends none, comes too seldom to look like a lapse.
+	isProven             bool
+	firstSeen, lastReset time.Time
+	firstReset           time.Time // since it was proven last
 	// resets counts those in a row, which began at since.
 	resets int
 	since  time.Time
@@ -42,7 +41,7 @@ func (s *senders) of(addr netip.Addr) *sender {
 		if s.all == nil || len(s.all) >= maxSenders {
 			s.all = map[netip.Addr]*sender{}
 		}
-		s.all[addr] = &sender{}
+		s.all[addr] = &sender{firstSeen: time.Now()}
 	}
 	return s.all[addr]
 }
@@ -52,10 +51,13 @@ func (s *senders) served(addr netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	from := s.of(addr)
-	if !from.firstReset.IsZero() && !from.isMixed {
-		from.isMixed = !from.wasServed || time.Since(from.firstReset) > senderReload
+	switch {
+	case min(time.Since(from.firstSeen), time.Since(from.lastReset)) >= maxLapsePause:
+		from.isProven, from.firstReset = true, time.Time{}
+	case time.Since(from.firstReset) > senderReload:
+		from.isProven = false
 	}
-	from.wasServed, from.resets = true, 0
+	from.resets = 0
 }
 
 // reset notes a connection without a valid header.
@@ -63,11 +65,10 @@ func (s *senders) reset(addr netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	from, now := s.of(addr), time.Now()
-	pause := now.Sub(from.lastReset)
-	if pause >= senderQuiet {
-		from.firstReset, from.isMixed = now, false
+	if from.firstReset.IsZero() {
+		from.firstReset = now
 	}
-	if from.resets == 0 || pause >= maxLapsePause {
+	if from.resets == 0 || now.Sub(from.lastReset) >= maxLapsePause {
 		from.resets, from.since = 0, now
 	}
 	from.resets++
@@ -87,5 +88,5 @@ func (s *senders) lapsed(isExpected func(netip.Addr) bool) (first netip.Addr, si
 }
 
 func (s *sender) hasLapsed() bool {
-	return s.wasServed && !s.isMixed && s.resets >= minResets && s.lastReset.Sub(s.since) >= minLapse && time.Since(s.lastReset) < maxLapsePause
+	return s.isProven && s.resets >= minResets && s.lastReset.Sub(s.since) >= minLapse && time.Since(s.lastReset) < maxLapsePause
 }

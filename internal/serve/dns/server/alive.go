@@ -51,16 +51,15 @@ func (k socket) reachable() netip.AddrPort {
 
 // probe sends a query until there is a response, the loopback is down, or ctx is done.
 func probe(ctx context.Context, at netip.AddrPort, q *dns.Msg) error {
-	for try := 0; !machine.LoopbackIsDown(); try++ {
+	for try := 0; ; try++ {
 		err := probeOnce(ctx, []string{"udp", "tcp"}[try%2], at, q)
-		if !isDead(err) {
+		if !isDead(err) || machine.LoopbackIsDown() { // only after a failure: the kernel can be slow to list its links
 			return nil
 		}
 		if ctx.Err() != nil {
 			return fmt.Errorf("dns: no response from %v over UDP or TCP: %w", at, err)
 		}
 	}
-	return nil
 }
 
 // isDead reports whether an error means that the server does not work: no response in time, or no socket. Other errors are
