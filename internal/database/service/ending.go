@@ -47,7 +47,7 @@ func (t Trace) Ending(ctx context.Context) database.Ending {
 	}
 	found := t.Parse(t.Log())
 	if found.Reason == "" && hasUnit {
-		lines := journal(ctx, t.Unit, t.Since)
+		lines := firstRun(journal(ctx, t.Unit, t.Since))
 		found = mostPrecise(found, t.Parse(lines), endingInJournal(lines), endingOfUnit(state))
 	}
 	found.Product = t.Product
@@ -110,15 +110,32 @@ const outOfMemory = "the OOM killer ended it"
 var (
 	killedByKernel = regexp.MustCompile(`^\S+\.service: (A process of this unit has been killed by the OOM killer|Failed with result 'oom-kill')`)
 	mainExit       = regexp.MustCompile(`^\S+\.service: Main process exited, code=(killed|dumped|exited), status=(\d{1,3})/`)
+	stopOrdered    = regexp.MustCompile(`^Stopping `)
+	endedWell      = regexp.MustCompile(`^\S+\.service: (Deactivated successfully|Succeeded)\.`)
+	lastLineOfRun  = regexp.MustCompile(`(?m)^\S+\.service: (Deactivated successfully|Succeeded|Failed with result '[a-z-]+')\.$`)
 )
 
-// endingInJournal returns the first failure of a unit. Unlike its result, that outlasts a restart.
+// firstRun returns the journal of a unit up to the end of its first run. How a later start has
+// failed says nothing about the server that has ended.
+func firstRun(lines []byte) []byte {
+	if end := lastLineOfRun.FindIndex(lines); end != nil {
+		return lines[:end[1]]
+	}
+	return lines
+}
+
+// endingInJournal returns how a run of a unit has ended. Unlike its result, that outlasts a restart.
 func endingInJournal(lines []byte) (found database.Ending) {
+	isOrdered := false // a unit that ignores failures also ends well after a crash
 	for line := range strings.Lines(string(lines)) {
 		exit := mainExit.FindStringSubmatch(line)
 		switch {
 		case killedByKernel.MatchString(line): // it can follow the line with the signal
 			return Crash(outOfMemory)
+		case stopOrdered.MatchString(line):
+			isOrdered = true
+		case endedWell.MatchString(line) && isOrdered && found.Kind == 0:
+			found = database.Ending{Kind: database.ShutDown}
 		case exit == nil, found.Kind != 0:
 		case exit[1] != "exited":
 			found = Crash(Signal(exit[2]))

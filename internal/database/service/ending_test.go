@@ -23,6 +23,25 @@ func TestEndingInJournal(t *testing.T) {
 	}
 }
 
+// TestEndingOfFirstRun: a start that fails after a stop is no crash of the server that was stopped.
+func TestEndingOfFirstRun(t *testing.T) {
+	const (
+		stop      = "Stopping redis-server.service - Advanced key-value store...\n"
+		endsWell  = "redis-server.service: Deactivated successfully.\n"
+		killed    = "redis-server.service: Main process exited, code=killed, status=9/KILL\nredis-server.service: Failed with result 'timeout'.\n"
+		nextFails = "redis-server.service: Main process exited, code=exited, status=1/FAILURE\nredis-server.service: Failed with result 'oom-kill'.\n"
+	)
+	for lines, want := range map[string]database.Ending{
+		stop + endsWell + nextFails: {Kind: database.ShutDown},
+		endsWell + nextFails:        {},
+		stop + killed + nextFails:   Crash("signal 9 (SIGKILL)"),
+	} {
+		if got := endingInJournal(firstRun([]byte(lines))); got != want {
+			t.Errorf("%s:\ngot %+v, want %+v", lines, got, want)
+		}
+	}
+}
+
 // TestMostPrecise: systemd adds the signal to a crash, and does not turn a shutdown into one.
 func TestMostPrecise(t *testing.T) {
 	killed, shutDown := endingOfUnit(map[string]string{"ExecMainCode": "2", "ExecMainStatus": "9"}), database.Ending{Kind: database.ShutDown}

@@ -118,7 +118,7 @@ func journal(ctx context.Context, unit string, since time.Time) []byte {
 	found := make(chan []byte, 1)
 	go func() { // a program that waits for a disk does not end when it is killed
 		cmd := exec.CommandContext(ctx, "journalctl",
-			"--unit="+unit, fmt.Sprintf("--since=@%d", since.Unix()), "--lines=200", "--output=cat")
+			"--unit="+unit, fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000), "--lines=200", "--output=cat")
 		text, _ := cmd.Output()
 		found <- text
 	}()
