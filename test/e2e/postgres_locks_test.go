@@ -67,7 +67,7 @@ func TestPostgresLocked(t *testing.T) {
 	must(t, err)
 	wait(t, "the service is up, and the fault is remembered", 5*time.Second, func() string {
 		verdict := onlooker.mrkmctl(t, "status")
-		return either(!strings.HasPrefix(verdict, "WARNING"), verdict) + contains(onlooker.mrkmctl(t, "doctor"), "intermittent fault")
+		return either(!strings.HasPrefix(verdict, "WARNING"), verdict) + contains(onlooker.mrkmctl(t, "doctor"), "recent fault: a lock blocks")
 	})
 	wait(t, "the history has the outage", 5*time.Second, func() string {
 		down := askReports(t, onlooker, &statusWatch{}, locked).caseOf(availability.OfService("db")).Down
