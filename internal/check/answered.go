@@ -40,7 +40,7 @@ func runOne(ctx context.Context, probe Probe) error {
 	}
 	var answered atomic.Bool
 	err := probe(context.WithValue(ctx, answerFlag{}, &answered))
-	if errors.Is(err, errFull) {
+	if errors.Is(err, ErrFull) {
 		return Answered(errors.New(err.Error()))
 	}
 	if err != nil && answered.Load() {

@@ -33,11 +33,11 @@ var ErrUnknown = expr.ErrUnknown
 // cannotTell marks a fault of this host that keeps a check from asking the service.
 func cannotTell(err error) error { return rewordedError{err.Error(), ErrUnknown} }
 
-// errFull is in the refusal of a server that has no room for another client.
-var errFull = fmt.Errorf("the server is full: %w", ErrUnknown)
+// ErrFull is in the refusal of a server that has no room for another client.
+var ErrFull = fmt.Errorf("the server is full: %w", ErrUnknown)
 
 // serverFull marks such a refusal. The server lives, so a health check cannot tell. For a client, it is a failure: see [AsTester].
-func serverFull(err error) error { return rewordedError{err.Error(), errFull} }
+func serverFull(err error) error { return rewordedError{err.Error(), ErrFull} }
 
 // ErrNotReady is in the refusal of a server that says that it takes no clients at the moment, as while it starts.
 var ErrNotReady = errors.New("the server is not ready")

@@ -289,6 +289,12 @@ var (
 		Title: "the listener {listener} on {host} takes no more clients", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})
+	BackendsFull = Define[Listener](Row{
+		Code: "backends-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling, NoticedLate: true, EndsLate: true,
+		Title: "the listener {listener} on {host} has only backends that are full", Reason: "{detail}",
+		Remedy: "They refuse new clients, and open connections go on. Look there for clients that leave connections open, or raise the limit of these servers. " +
+			"A backend that stays full for a minute gets no more clients." + seeProxies,
+	})
 	ClientsReset = Define[Listener](Row{
 		Code: "clients-reset", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, NoticedLate: true, EndsLate: true,
 		Title: "the listener {listener} on {host} resets some of its clients", Reason: "its backends accept connections only at times",

@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/check"
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/testkit/logtest"
 	"murakumo/internal/testkit/needs"
 )
@@ -57,7 +58,7 @@ func TestCheckOfTheListenersName(t *testing.T) {
 func TestFullBackends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var results [2]atomic.Pointer[error]
-		full, dead := fmt.Errorf("too many clients: %w", check.ErrUnknown), errors.New("refused")
+		full, dead := fmt.Errorf("too many clients: %w", check.ErrFull), errors.New("refused")
 		results[0].Store(new(error))
 		results[1].Store(new(error))
 		backends, log := endpoints(1, 1), new(logtest.Log)
@@ -75,15 +76,16 @@ func TestFullBackends(t *testing.T) {
 			results [2]error
 			seconds time.Duration
 			want    string // of each backend: its status, and how many of 10 clients it gets
+			isFull  bool   // whether the listener reports that
 		}{
-			{"one is full", [2]error{full, nil}, 1, "unhealthy 0, up 10"},
-			{"it has room", [2]error{nil, nil}, 1, "up 5, up 5"},
-			{"both are full", [2]error{full, full}, 1, "up 5, up 5"},
-			{"one dies", [2]error{full, dead}, 2, "up 10, unhealthy 0"},
-			{"it returns, and is full", [2]error{full, full}, 5, "up 10, unhealthy 0"},
-			{"almost a minute later", [2]error{full, dead}, 52, "up 10, unhealthy 0"},
-			{"after a minute", [2]error{full, dead}, 2, "unhealthy 0, unhealthy 0"},
-			{"both have room", [2]error{nil, nil}, 2, "up 5, up 5"},
+			{"one is full", [2]error{full, nil}, 1, "unhealthy 0, up 10", false},
+			{"it has room", [2]error{nil, nil}, 1, "up 5, up 5", false},
+			{"both are full", [2]error{full, full}, 1, "up 5, up 5", true},
+			{"one dies", [2]error{full, dead}, 2, "up 10, unhealthy 0", true},
+			{"it returns, and is full", [2]error{full, full}, 5, "up 10, unhealthy 0", true},
+			{"almost a minute later", [2]error{full, dead}, 52, "up 10, unhealthy 0", true},
+			{"after a minute", [2]error{full, dead}, 2, "unhealthy 0, unhealthy 0", false},
+			{"both have room", [2]error{nil, nil}, 2, "up 5, up 5", false},
 		} {
 			results[0].Store(&step.results[0])
 			results[1].Store(&step.results[1])
@@ -101,6 +103,10 @@ func TestFullBackends(t *testing.T) {
 			}
 			if strings.Join(got, ", ") != step.want {
 				t.Errorf("%s: %q, want %s", step.what, got, step.want)
+			}
+			found := s.backendProblems()
+			if slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Code == problem.BackendsFull.Code }) != step.isFull {
+				t.Errorf("%s: the problems are %v", step.what, found)
 			}
 		}
 		if warned := log.Lines("cannot tell"); len(warned) != 3 || !strings.Contains(warned[0], "too many clients") {

@@ -67,6 +67,7 @@ type Backend struct {
 	latest    time.Time // when the attempt began that decided last
 	why       error     // why it is not used
 
+	fullSince    time.Time // when full was set
 	suspect      bool      // its latest check has failed
 	failingSince time.Time // see [State]
 	readmittedAt time.Time // zero once it has answered; see isOnTrial
@@ -358,6 +359,9 @@ func (p *Pool) SetFull(b *Backend, why error) (began bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	began = why != nil && b.full == nil && !b.unhealthy
+	if b.full == nil {
+		b.fullSince = time.Now()
+	}
 	b.full = why
 	return began
 }
@@ -418,6 +422,8 @@ type State struct {
 	OnTrial bool
 	// FailingSince is when the first check or connection began that failed since it last worked, or zero.
 	FailingSince time.Time
+	// FullSince is since when it gets clients although its checks find no room there, or zero.
+	FullSince time.Time
 
 	failure error // the error that Why has in words
 }
@@ -440,6 +446,8 @@ func (p *Pool) State(b *Backend) State {
 	case b.full != nil:
 		if s.Why = b.full.Error(); p.has(hasRoom) {
 			s.Status = "unhealthy"
+		} else if errors.Is(b.full, check.ErrFull) {
+			s.FullSince = b.fullSince
 		}
 		return s
 	}

@@ -35,7 +35,7 @@ func (s *service) backendProblems() []problem.Problem {
 			v.addUnresolved(b, lookup)
 		}
 	}
-	return v.problems(s.pool.OutSince())
+	return append(v.allFull(), v.problems(s.pool.OutSince())...)
 }
 
 // survey collects what one look at the backends of a listener finds.
@@ -45,6 +45,8 @@ type survey struct {
 	working []State
 	// waiting has a reason for each of those that is a backup and gets no clients.
 	waiting []string
+	// full has a reason for each of those that gets clients although it is full.
+	full []string
 	// isTrying reports that a backend without a check is on trial. That keeps the backups out, but only for a moment.
 	isTrying bool
 	// absent are the backends that get no clients.
@@ -83,6 +85,8 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 	case state.Status == "up" && !state.OnTrial:
 		if v.working = append(v.working, state); state.Backup && !state.Eligible {
 			v.waiting = append(v.waiting, b.Addr.String()+": it is a backup, and waits until the checks of the others fail")
+		} else if !state.FullSince.IsZero() {
+			v.full = append(v.full, b.Addr.String()+": "+state.Why)
 		}
 	case state.failure == errRecovering:
 		v.addFault(problem.BackendRecovers,
@@ -202,11 +206,8 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	if row.Code == problem.NoBackend.Code {
 		reasons = append(reasons, v.waiting...)
 	}
-	if more := len(reasons) - maxReasons; more > 0 {
-		reasons = append(reasons[:maxReasons], fmt.Sprintf("and %d more", more))
-	}
 	p := row.With(problem.Backends{
-		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: strings.Join(reasons, "; "), Repair: repair, Since: since,
+		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: joinReasons(reasons), Repair: repair, Since: since,
 	}).AfterConnect(first.failure)
 	p.NoticedLate = len(v.absent) == 0 || first.isInferred // the hosts of a service have failed some checks before they left
 	p.BeginsEarly = first.isInferred
@@ -214,6 +215,24 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 		p.Manner = v.manner()
 	}
 	return p
+}
+
+// allFull returns a problem if each backend that gets clients is full.
+func (v *survey) allFull() []problem.Problem {
+	if v.full == nil || len(v.full)+len(v.waiting) < len(v.working) {
+		return nil
+	}
+	p := problem.BackendsFull.With(problem.Listener{Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: v.cfg.To.Name, Detail: joinReasons(v.full)})
+	p.Since = slices.MaxFunc(v.working, func(a, b State) int { return a.FullSince.Compare(b.FullSince) }).FullSince
+	return []problem.Problem{p}
+}
+
+// joinReasons returns the first reasons, and counts the others.
+func joinReasons(all []string) string {
+	if more := len(all) - maxReasons; more > 0 {
+		return fmt.Sprintf("%s; and %d more", strings.Join(all[:maxReasons], "; "), more)
+	}
+	return strings.Join(all, "; ")
 }
 
 // manner returns in which ways the backends fail; see [problem.Problem.Manner].
