@@ -123,7 +123,7 @@ func Assess(c Cluster) Assessment {
 	x.compareBackends()
 	x.referListeners()
 	x.referClientChecks()
-	x.adviseMoves(slices.DeleteFunc(slices.Clone(a.Services), Service.wouldMoveToFault))
+	x.adviseMoves(slices.DeleteFunc(slices.Clone(a.Services), x.wouldMoveToFault))
 	a.Excuses = x.excuseDrains(a.Services)
 	a.findings, a.quiet = x.findings(x.found)
 	a.listed, _ = x.findings(mergeAlike(x.found))

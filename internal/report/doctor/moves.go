@@ -37,6 +37,23 @@ func (x *search) adviseMoves(services []Service) {
 	}
 }
 
+// wouldMoveToFault reports whether a move leads to a host that cannot serve the clients, or is known to fail some of them.
+func (x *search) wouldMoveToFault(s Service) bool {
+	next, _ := s.Next()
+	return next.KeepsTurn || x.wouldHarm(next.Address, s.Name)
+}
+
+// wouldHarm reports whether a host has a problem that the clients of an alias would meet there: one of that
+// service, of a listener at its virtual IPs, or of the resolver that they use. On a standby, it harms no service yet.
+func (x *search) wouldHarm(host netip.Addr, alias string) bool {
+	facts := cmp.Or(x.hosts[host], &Host{}).Facts
+	return slices.ContainsFunc(facts.Problems, func(p problem.Problem) bool {
+		isOfAlias := p.Alias == alias || slices.Contains(p.Also, alias)
+		isOfItsResolver := availability.ReachesVIPs(p) && slices.Contains(facts.ResolverOf, alias)
+		return cmp.Or(p.Host, host) == host && p.Harm() != problem.Harmless && (isOfAlias || isOfItsResolver)
+	})
+}
+
 // moveAdvice returns how to try another host, or that this has not helped.
 func (x *search) moveAdvice(f *fault) string {
 	switch {

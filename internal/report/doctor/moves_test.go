@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -48,6 +49,35 @@ func TestMoveIsNoCureForSharedFaults(t *testing.T) {
 		}
 		if remedy := v.Causes[0].Remedy; !strings.Contains(remedy, end) || end == "" && strings.Contains(remedy, "mrkmctl") {
 			t.Errorf("%s: %s", code, remedy)
+		}
+	}
+}
+
+// TestNoMoveTowardsFault: no move is advised to a host with a fault that the clients of that service would meet there.
+func TestNoMoveTowardsFault(t *testing.T) {
+	const uses = `facts web-2 {"resolver":true,"resolver_of":["shop"]}`
+	for _, c := range []struct {
+		lines []string
+		moves bool
+	}{
+		{moves: true},
+		{lines: []string{uses}, moves: true},
+		{lines: []string{uses, "raise web-2 no-names"}},
+		{lines: []string{uses, "raise web-2 no-dns"}},
+		{lines: []string{"raise web-2 no-names"}, moves: true},
+		{lines: []string{"raise web-2 no-backend listener=front alias=shop"}},
+		{lines: []string{"raise web-2 not-listening listener=front alias=shop"}},
+		{lines: []string{"raise web-2 no-backend listener=front alias=queue"}, moves: true},
+	} {
+		s := newStory(t)
+		for _, line := range append(c.lines, "raise web-1 unreached alias=shop") {
+			s.read(line)
+		}
+		s.outcome()
+		all := Assess(s.Cluster).All()
+		advises := func(f Finding) bool { return strings.Contains(f.Remedy, "mrkmctl move shop") }
+		if slices.ContainsFunc(all, advises) != c.moves {
+			t.Errorf("%q: %+v", c.lines, all)
 		}
 	}
 }

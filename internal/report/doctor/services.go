@@ -77,12 +77,6 @@ func (s Service) rank() int {
 	return 0
 }
 
-// wouldMoveToFault reports whether a move leads to a host that cannot serve the clients.
-func (s Service) wouldMoveToFault() bool {
-	next, _ := s.Next()
-	return next.KeepsTurn
-}
-
 // lowered returns a service with the readiness that its problems leave.
 func lowered(s roster.Service, impacts []impact) roster.Service {
 	s.Candidates = slices.Clone(s.Candidates)
