@@ -200,7 +200,7 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		if p.Alias == s.alias && p.touches(o.span) && slices.Contains(problem.OfClientChecks, p.Code) {
 			p.told = true // it is what testers saw of this outage
 		}
-		if !s.hinders(p, in) {
+		if !s.hinders(p, in) && !s.harmsBeside(p, in) {
 			continue
 		}
 		p.told = true
@@ -227,6 +227,19 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 // hasReason reports whether the incident has a reason with a code.
 func (in *Incident) hasReason(code Code) bool {
 	return slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Code == code })
+}
+
+// harmsBeside reports whether a trouble harmed clients of the alias during an outage, on a host that served
+// nobody for another problem. A host records one cause of a state, which can be only what testers saw.
+func (s *story) harmsBeside(p *trouble, in *Incident) bool {
+	if p.Alias != s.alias || p.Harm() == problem.Harmless || slices.Contains(problem.OfClientChecks, p.Code) {
+		return false
+	}
+	isTold := func(r Reason) bool { return r.problem == string(p.Code) }
+	coincides := func(r Reason) bool {
+		return r.Code == Unserved && slices.Contains(p.hosts, r.Node) && p.touches(r.extent().within(in.span))
+	}
+	return !slices.ContainsFunc(in.Reasons, isTold) && slices.ContainsFunc(in.Reasons, coincides)
 }
 
 // hinders reports whether a trouble lasted during an outage, and by its row keeps the alias from being
