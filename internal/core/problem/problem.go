@@ -30,7 +30,7 @@ type Problem struct {
 	Faults Faults `json:"faults,omitempty"`
 	// Run names the run of a server in which it was found; "": it is about none. It stays on its host.
 	Run string `json:"-"`
-	// Manner is a word or a few for how the backends of a listener fail. Unlike their errors, it changes only with the fault. It stays on its host.
+	// Manner is a word or a few for how the backends of a listener fail, or what a unit that is down does. Unlike errors, it changes only with the fault. It stays on its host.
 	Manner string `json:"-"`
 }
 
@@ -73,6 +73,12 @@ func shorten(text string) string {
 // Because returns the problem with its precise causes.
 func (p Problem) Because(faults Faults) Problem {
 	p.Faults = faults
+	return p
+}
+
+// InManner returns the problem with its manner.
+func (p Problem) InManner(manner string) Problem {
+	p.Manner = manner
 	return p
 }
 

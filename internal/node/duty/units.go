@@ -48,14 +48,15 @@ type units struct {
 	// startEnded is closed when the start that runs now has ended; nil: none runs.
 	startEnded chan struct{}
 
-	vipsErr  error                       // of the latest attempt to add the VIPs
-	busy     *problem.Problem            // the unit that is started or stopped now
-	starting *problem.Unit               // that unit, if it is started
-	down     *problem.Unit               // the first unit that should run, and does not
-	downRow  problem.Typed[problem.Unit] // has the words for that
-	stuck    *problem.Unit               // the unit whose stop has failed
-	lives    availability.Lives
-	lastLine lastLine
+	vipsErr    error                       // of the latest attempt to add the VIPs
+	busy       *problem.Problem            // the unit that is started or stopped now
+	starting   *problem.Unit               // that unit, if it is started
+	down       *problem.Unit               // the first unit that should run, and does not
+	downRow    problem.Typed[problem.Unit] // has the words for that
+	downManner string                      // see [problem.Problem.Manner]
+	stuck      *problem.Unit               // the unit whose stop has failed
+	lives      availability.Lives
+	lastLine   lastLine
 	sight
 }
 

@@ -163,7 +163,7 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 		row, reason := problem.UnitDown, cmp.Or(unit.Reason, "it does not run")
 		switch {
 		case unit.State == systemd.Changing:
-			row, reason = problem.UnitBusy, cmp.Or(unit.Awaits, "systemd is starting or stopping it")
+			row, reason = problem.UnitBusy, cmp.Or(unit.Awaits, unit.Reason, "systemd has a job for it")
 		case unit.State != systemd.Running && isAdded:
 			row, reason = problem.UnitAdded, "a reload has added it, and the units after it are stopped until it runs"
 		case unit.State != systemd.Running:
@@ -175,7 +175,9 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 		if u.down = new(u.about(unit.Name, reason, asked)); was != nil {
 			u.down.Since = was.Since
 		}
-		u.downRow = row
+		if u.downRow, u.downManner = row, hasEnded; unit.State == systemd.Changing {
+			u.downManner = unit.Reason
+		}
 		if unit.State != systemd.Changing && u.isListed(unit.Name) { // a start would fail at the typo
 			if !isAdded {
 				u.lives.Died(*u.down, asked)
@@ -191,20 +193,23 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 	if !u.lives.IsDown() {
 		u.lastLine.text = ""
 	}
-	if u.harm().Code != reported.Code {
+	if now := u.harm(); now.Code != reported.Code || now.Manner != reported.Manner {
 		u.Look.Set()
 	}
 }
+
+// hasEnded is the manner of a unit that is down, and that systemd neither starts nor stops.
+const hasEnded = "ended"
 
 // harm returns why clients may get nothing from the units; zero: they work. The caller holds mu.
 func (u *units) harm() problem.Problem {
 	switch {
 	case u.lives.IsDown():
-		return problem.UnitDown.With(u.withLastLine(u.lives.Death()))
+		return problem.UnitDown.With(u.withLastLine(u.lives.Death())).InManner(hasEnded)
 	case u.down != nil && !u.isListed(u.down.Unit):
 		return problem.UnitDisplaced.With(*u.down)
 	case u.down != nil:
-		return u.downRow.With(*u.down)
+		return u.downRow.With(*u.down).InManner(u.downManner)
 	case u.lives.IsLooping():
 		return problem.UnitKeepsDying.With(u.about(u.lives.Death().Unit, "", time.Time{}))
 	}

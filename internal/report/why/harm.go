@@ -74,7 +74,6 @@ func (r *record) belongsTo(g *harmGroup) bool {
 // reasonOf returns the reason of a record. One that goes on in another manner has its length: it can have taken most of the time.
 func (g *harmGroup) reasonOf(r *record) Reason {
 	why := r.reason()
-	why.manner = r.event.Entry.Manner
 	precedes := func(o *record) bool { return o != r && o.subject == r.subject && o.to.Equal(r.from) }
 	if why.manner != "" && slices.ContainsFunc(g.records, precedes) {
 		why.until = r.to

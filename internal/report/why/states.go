@@ -42,7 +42,7 @@ func (r *record) hasCause(code problem.Code) bool { return r.event.Entry.Cause.C
 // reason returns the problem of a harm.
 func (r *record) reason() Reason {
 	e := r.event.Entry
-	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code, beginsEarly: e.Early}
+	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code, manner: e.Manner, beginsEarly: e.Early}
 	if e.Static {
 		why.Code = Withheld
 	} else if r.state == availability.Degraded {

@@ -424,3 +424,25 @@ func TestFenceComesAndGoes(t *testing.T) {
 		return c.Hosts[0]
 	})
 }
+
+// TestUnitStopsAndStarts: the history says which of the two systemd does, also if a restart is first seen as a stop.
+func TestUnitStopsAndStarts(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h, since, steps := c.Hosts[0], time.Now(), []string{"it is stopping", "it is starting"}
+		for _, step := range steps {
+			h.EditUnit("server", func(u *sim.Unit) { u.State, u.Reason = systemd.Changing, step })
+			time.Sleep(10 * time.Second)
+		}
+		h.EditUnit("server", func(u *sim.Unit) { u.State, u.Reason = systemd.Running, "" })
+		time.Sleep(10 * time.Second)
+		history, err := h.Core().History(t.Context(), sim.Service, since)
+		if err != nil {
+			t.Fatal(err)
+		}
+		outage := history.Incidents[len(history.Incidents)-1]
+		if outage.Times != 1 || !slices.EqualFunc(outage.Causes, steps, strings.HasSuffix) {
+			t.Errorf("the history is:\n%s", history.Text())
+		}
+		return h
+	})
+}
