@@ -290,9 +290,9 @@ var (
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})
 	BackendsFull = Define[Listener](Row{
-		Code: "backends-full", Kind: KindListener, Severity: Critical, Clients: SomeClients, After: settling, NoticedLate: true, EndsLate: true,
-		Title: "the listener {listener} on {host} has only backends that are full", Reason: "{detail}",
-		Remedy: "They refuse new clients, and open connections go on. Look there for clients that leave connections open, or raise the limit of these servers. " +
+		Code: "backends-full", Kind: KindListener, Severity: Warning, Clients: SomeClients, NoticedLate: true, EndsLate: true,
+		Title: "the checks of the listener {listener} on {host} find all of its backends full", Reason: "{detail}",
+		Remedy: "Look there for clients that leave connections open, or raise the limit that the error names. If it is that of the check's user, other clients still get in. " +
 			"A backend that stays full for a minute gets no more clients." + seeProxies,
 	})
 	ClientsReset = Define[Listener](Row{

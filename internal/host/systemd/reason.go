@@ -27,6 +27,8 @@ func (s status) reason() string {
 		return "its job waits for other units"
 	case state == Changing && p["ActiveState"] == "deactivating" && p["Job"] == "": // it has ended by itself
 		return cmp.Or(p.failure(), "it is stopping")
+	case state == Changing && p["ActiveState"] != "deactivating":
+		return "systemd is at work on it"
 	case state == Changing:
 		return "it is stopping"
 	case s.leftover != "":

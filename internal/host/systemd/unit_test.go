@@ -36,11 +36,11 @@ func TestStates(t *testing.T) {
 		{"", Stopped, "it was stopped, or has ended in a way that systemd counts as clean, such as status 0 or SIGHUP"},
 		{"ActiveState=active", Running, ""},
 		{"ActiveState=reloading|Job=7", Running, ""},
-		{"ActiveState=active|Job=7", Changing, "it is stopping"},
+		{"ActiveState=active|Job=7", Changing, "systemd is at work on it"},
 		{"Job=7", Changing, "its job waits for other units"},
 		{"ActiveState=activating|SubState=start", Changing, "it is starting"},
-		{"ActiveState=maintenance", Changing, "it is stopping"},
-		{"ActiveState=", Changing, "it is stopping"}, // what is not known is not stopped
+		{"ActiveState=maintenance", Changing, "systemd is at work on it"},
+		{"ActiveState=", Changing, "systemd is at work on it"}, // what is not known is not stopped
 		{"ActiveState=activating|SubState=auto-restart|ExecMainCode=1", Stopped, "its main process exited with status 0"},
 		{"ActiveState=activating|SubState=auto-restart-queued|Job=7", Changing, "it is starting"},
 		{ran + failed + "ExecMainCode=1|ExecMainStatus=143", Stopped, "its main process exited with status 143"},

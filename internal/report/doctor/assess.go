@@ -123,7 +123,7 @@ func Assess(c Cluster) Assessment {
 	x.compareBackends()
 	x.referListeners()
 	x.referClientChecks()
-	x.adviseMoves(slices.DeleteFunc(slices.Clone(a.Services), x.wouldMoveToFault))
+	x.adviseMoves(a.Services)
 	a.Excuses = x.excuseDrains(a.Services)
 	a.findings, a.quiet = x.findings(x.found)
 	a.listed, _ = x.findings(mergeAlike(x.found))

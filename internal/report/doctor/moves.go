@@ -17,9 +17,11 @@ import (
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
 // for a listener at a virtual IP that has no backend, if the standbys have one, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
-	byName := map[string]roster.Service{}
+	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
 	for _, s := range services {
-		byName[s.Name] = s.Service
+		if harmAfter[s.Name] = x.harmAfterMove(s); harmAfter[s.Name] < problem.AllClients {
+			byName[s.Name] = s.Service
+		}
 	}
 	for _, f := range x.found {
 		standbys := moveTargets(byName[f.Alias], f.Host)
@@ -28,6 +30,7 @@ func (x *search) adviseMoves(services []Service) {
 		case availability.IsOfResolver(f.Problem):
 			x.adviseOtherResolver(f, byName)
 		case len(standbys) == 0:
+		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
 			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
 		case f.Code == problem.NoBackend.Code && !slices.ContainsFunc(standbys, lacksBackend):
@@ -37,21 +40,22 @@ func (x *search) adviseMoves(services []Service) {
 	}
 }
 
-// wouldMoveToFault reports whether a move leads to a host that cannot serve the clients, or is known to fail some of them.
-func (x *search) wouldMoveToFault(s Service) bool {
+// harmAfterMove returns the worst that clients would meet on the next host: a problem of their service, of a
+// listener at its virtual IPs, or of the resolver that they use. On a standby, it harms no service yet.
+func (x *search) harmAfterMove(s Service) (worst problem.Harm) {
 	next, _ := s.Next()
-	return next.KeepsTurn || x.wouldHarm(next.Address, s.Name)
-}
-
-// wouldHarm reports whether a host has a problem that the clients of an alias would meet there: one of that
-// service, of a listener at its virtual IPs, or of the resolver that they use. On a standby, it harms no service yet.
-func (x *search) wouldHarm(host netip.Addr, alias string) bool {
-	facts := cmp.Or(x.hosts[host], &Host{}).Facts
-	return slices.ContainsFunc(facts.Problems, func(p problem.Problem) bool {
-		isOfAlias := p.Alias == alias || slices.Contains(p.Also, alias)
-		isOfItsResolver := availability.ReachesVIPs(p) && slices.Contains(facts.ResolverOf, alias)
-		return cmp.Or(p.Host, host) == host && p.Harm() != problem.Harmless && (isOfAlias || isOfItsResolver)
-	})
+	if next.KeepsTurn { // it cannot serve them
+		return problem.AllClients
+	}
+	facts := cmp.Or(x.hosts[next.Address], &Host{}).Facts
+	for _, p := range facts.Problems {
+		isOfAlias := p.Alias == s.Name || slices.Contains(p.Also, s.Name)
+		isOfItsResolver := availability.ReachesVIPs(p) && slices.Contains(facts.ResolverOf, s.Name)
+		if cmp.Or(p.Host, next.Address) == next.Address && (isOfAlias || isOfItsResolver) {
+			worst = max(worst, p.Harm())
+		}
+	}
+	return worst
 }
 
 // moveAdvice returns how to try another host, or that this has not helped.

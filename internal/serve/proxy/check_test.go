@@ -80,10 +80,11 @@ func TestFullBackends(t *testing.T) {
 		}{
 			{"one is full", [2]error{full, nil}, 1, "unhealthy 0, up 10", false},
 			{"it has room", [2]error{nil, nil}, 1, "up 5, up 5", false},
-			{"both are full", [2]error{full, full}, 1, "up 5, up 5", true},
+			{"both are full", [2]error{full, full}, 1, "up 5, up 5", false},
+			{"at a second check, too", [2]error{full, full}, 1, "up 5, up 5", true},
 			{"one dies", [2]error{full, dead}, 2, "up 10, unhealthy 0", true},
 			{"it returns, and is full", [2]error{full, full}, 5, "up 10, unhealthy 0", true},
-			{"almost a minute later", [2]error{full, dead}, 52, "up 10, unhealthy 0", true},
+			{"almost a minute later", [2]error{full, dead}, 51, "up 10, unhealthy 0", true},
 			{"after a minute", [2]error{full, dead}, 2, "unhealthy 0, unhealthy 0", false},
 			{"both have room", [2]error{nil, nil}, 2, "up 5, up 5", false},
 		} {

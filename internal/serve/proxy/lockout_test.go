@@ -37,6 +37,7 @@ func TestLapsedSender(t *testing.T) {
 		{"the header is lost", "+_+.-.-.-.-", true},
 		{"two processes take turns at first", "+_+-+-.+-.-.-.-", true},
 		{"long after a stray client", "+_+-_+__________-.-.-.-", true},
+		{"a pool that was opened long ago", "+++_-.-.-.-", true},
 		{"lost again after a rollback", "+_+.-.-.-.-...+_+.-.-.-.-", true},
 		{"the header is back", "+_+-.-.-.-+", false},
 		{"no clients any more", "+_+-.-.-.-_", false},

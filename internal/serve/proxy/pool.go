@@ -68,6 +68,7 @@ type Backend struct {
 	why       error     // why it is not used
 
 	fullSince    time.Time // when full was set
+	fullChecks   int       // how many checks have set it since then
 	suspect      bool      // its latest check has failed
 	failingSince time.Time // see [State]
 	readmittedAt time.Time // zero once it has answered; see isOnTrial
@@ -360,8 +361,9 @@ func (p *Pool) SetFull(b *Backend, why error) (began bool) {
 	defer p.mu.Unlock()
 	began = why != nil && b.full == nil && !b.unhealthy
 	if b.full == nil {
-		b.fullSince = time.Now()
+		b.fullSince, b.fullChecks = time.Now(), 0
 	}
+	b.fullChecks++
 	b.full = why
 	return began
 }
@@ -446,7 +448,7 @@ func (p *Pool) State(b *Backend) State {
 	case b.full != nil:
 		if s.Why = b.full.Error(); p.has(hasRoom) {
 			s.Status = "unhealthy"
-		} else if errors.Is(b.full, check.ErrFull) {
+		} else if errors.Is(b.full, check.ErrFull) && b.fullChecks >= resultsInARow {
 			s.FullSince = b.fullSince
 		}
 		return s

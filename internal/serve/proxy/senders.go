@@ -25,7 +25,7 @@ type senders struct {
 }
 
 type sender struct {
-	// isProven reports that it has sent a valid header after maxLapsePause without a reset. So a monitor
+	// isProven reports that it was served, and has had maxLapsePause without a reset. So a monitor
 	// on its host, which sends none, comes too seldom to look like a lapse.
 	isProven             bool
 	firstSeen, lastReset time.Time
@@ -65,6 +65,9 @@ func (s *senders) reset(addr netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	from, now := s.of(addr), time.Now()
+	if from.lastReset.IsZero() && now.Sub(from.firstSeen) >= maxLapsePause { // as one with a pool, which seldom connects
+		from.isProven = true
+	}
 	if from.firstReset.IsZero() {
 		from.firstReset = now
 	}
