@@ -183,7 +183,7 @@ var incidents = []incident{
 	},
 	{
 		name: "DNS upstream slow", soak: true, cause: func(t *testing.T, n *night) func() { return n.upstreamDelay(t, 4*time.Second) }, alias: "web",
-		page: "names outside the cluster do not resolve on server-0 … no response in time from 10.0.0.2:53 … Look at that server and the network to it",
+		page: "names outside the cluster resolve slowly or not at all on server-0 … no response in time from 10.0.0.2:53 … Look at that server and the network to it",
 		why:  "web has been active on server-01",
 	},
 	{
