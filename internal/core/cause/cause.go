@@ -133,7 +133,7 @@ var (
 	WaitNeighbours = define("wait-neighbours", "the virtual IP to be free on the network")
 	WaitLease      = define("wait-lease", "the lease")
 	WaitRounds     = define("wait-rounds", "the rounds of activity-check")
-	WaitData       = define("wait-data", "the data of {node}")
+	WaitData       = define("wait-data", "the data of {node}") // with a detail, those of another host would do, too
 	WaitCommit     = define("wait-commit", "the first commit after its promotion, which replicas confirm if they follow in time")
 )
 

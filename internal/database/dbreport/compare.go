@@ -219,7 +219,7 @@ func describeLoss(newest time.Time, isBound bool, missing Hosts) string {
 	last := slices.MaxFunc(missing, func(a, b Host) int { return a.Died.Compare(b.Died) })
 	when := ""
 	if gap := last.Died.Sub(newest); gap > 0 { // a host counts as dead some seconds after its end
-		when = fmt.Sprintf(", up to %v before %s was lost", max(gap.Round(time.Second), time.Second), last.Name)
+		when = fmt.Sprintf(", up to %v before %s was found missing", max(gap.Round(time.Second), time.Second), last.Name)
 	}
 	return fmt.Sprintf("The newest transaction there is from %s%s. Later ones are lost then.", newest.Local().Format(time.DateTime), when)
 }

@@ -178,9 +178,9 @@ func (d Summary) Waits() string {
 	case d.isAlone():
 		return "no replica confirms commits, so no other host takes over by itself"
 	case d.Blocked():
-		return fmt.Sprintf("no commit is confirmed: %d of %d necessary replicas follow", len(d.Confirming), d.Acks)
+		return fmt.Sprintf("no commit is confirmed: %d of %d necessary replicas confirm", len(d.Confirming), d.Acks)
 	case d.ReliesOnOutsiders():
-		return fmt.Sprintf("replicas that no takeover asks confirm commits: %d of %d necessary replicas follow", len(d.Confirming), d.Acks)
+		return fmt.Sprintf("replicas that no takeover asks confirm commits: %d of %d necessary replicas confirm", len(d.Confirming), d.Acks)
 	case d.isLax():
 		return fmt.Sprintf("strict: true does not count before %d replicas follow", d.Synchronous)
 	}

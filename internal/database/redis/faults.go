@@ -54,9 +54,9 @@ var (
 		Remedy: "Correct what journalctl -u {unit} or {log} names. If it stays down then, start it with systemctl.",
 	})
 	readsData = problem.DefineFault[serverLog](problem.FaultRow{
-		Code: "redis-reads-data", Title: "Redis has started, and reads its data",
-		Reason: "Redis has started, and reads its data",
-		Remedy: "Wait for it. If it starts again and again, {log} has the reason.",
+		Code: "redis-reads-data", Title: "Redis reads its data",
+		Reason: "Redis reads its data",
+		Remedy: "Wait for it. It does so after a start, or after DEBUG RELOAD. If that repeats, {log} has the reason.",
 	})
 	portTaken = problem.DefineFault[namedFile](problem.FaultRow{
 		Code: "redis-port-taken", Title: "another Redis has the port of the server",

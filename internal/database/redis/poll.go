@@ -76,7 +76,7 @@ var pollCommands = append([]command{
 }, getRequirements()...)
 
 var (
-	errLoading     = errors.New("the Redis server has started, and reads its data (LOADING)")
+	errLoading     = errors.New("the Redis server reads its data (LOADING)")
 	errFollowsName = followsName.With(problem.None{}).Err()
 )
 

@@ -282,8 +282,11 @@ func (x *Duty) Describe(at *failover.Situation) {
 		return
 	}
 	var awaits cause.Cause
-	if s := x.db.runner.State(); s.Server.Up && len(s.Wait.Missing) > 0 {
+	if s := x.db.runner.State(); s.HoldsLease() && s.Server.Up && len(s.Wait.Missing) > 0 {
 		awaits = cause.WaitData.By(s.Wait.Missing[0])
+		if len(s.Wait.Missing) > 1 {
+			awaits.Detail = "or another host"
+		}
 	}
 	x.data.Awaits(awaits)
 }

@@ -261,6 +261,9 @@ func (s *story) delays(o *outage) (all []Reason) {
 func (s *story) wait(e *Event, waited span) Reason {
 	c := e.Entry.Cause
 	why := Reason{Code: Code(c.Code), Time: waited.from, Node: e.Node, Other: c.Node, Detail: c.Detail, Seconds: waited.length(s.now).Seconds()}
+	if c.Is(cause.WaitData) {
+		why.hasAlternative, why.Detail = c.Detail != "", ""
+	}
 	isHook := func(h *Event) bool {
 		return h.is(journal.HookEnded) && h.Node == c.Node && h.Entry.Transition == c.Transition && h.Entry.Status == "inactive"
 	}

@@ -44,6 +44,8 @@ type Reason struct {
 	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
 	// the outage, or its check had no result yet.
 	isRecovery bool
+	// hasAlternative reports, of a wait for data, that those of another host than Other would have ended it, too.
+	hasAlternative bool
 	// isNeverServed reports, of an unknown cause, that no journal has a service that could have ended.
 	isNeverServed bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
@@ -183,8 +185,8 @@ func (t *timeline) short(r Reason) string {
 	switch {
 	case r.Code == waitLease && len(r.Hosts) > 0:
 		return t.fill("no failover for {seconds}: {node} had no quorum, and no vote from {hosts}", r, "")
-	case r.Code == waitData && r.Detail != "":
-		return t.fill(w.text+", whose health check failed", r, "")
+	case r.Code == waitData:
+		return t.fill(w.text+r.moreAboutData(), r, "")
 	case r.Node == r.Other && (r.Code == WaitHook || r.Code == Code(cause.WaitRelease.Code)):
 		return t.fill("releasing the service took {seconds} on {node}", r, "")
 	case r.isRecovery:
@@ -204,6 +206,17 @@ func (t *timeline) short(r Reason) string {
 		return t.fill("{user} moved it away from {node}", r, "")
 	}
 	return t.fill(w.text, r, "")
+}
+
+// moreAboutData returns the end of the sentence of a wait for data.
+func (r Reason) moreAboutData() (text string) {
+	if r.hasAlternative {
+		text = " or another host"
+	}
+	if r.Detail != "" {
+		text += "; the health check on {other} failed"
+	}
+	return text
 }
 
 // long returns a reason in words.
