@@ -306,7 +306,8 @@ func (s seen) String() string {
 // healthy waits until nobody has to do anything, and moves all services to the first host.
 func (n *night) healthy(t *testing.T) {
 	t.Helper()
-	wait(t, "all is well", settle, func() string {
+	// Three incidents in a row can each cost the quorum. That is an intermittent fault until it has been quiet.
+	wait(t, "all is well", problem.QuietTime+settle, func() string {
 		for _, h := range n.hosts[:3] {
 			s, err := h.look()
 			if err != nil {
