@@ -217,7 +217,7 @@ func (s *story) detailed(o *outage, delays []Reason) []Reason {
 	return delays
 }
 
-// addErrorsOf gives a wait the errors of the check of a host, and reports whether that failed in the middle of it.
+// addErrorsOf adds the errors of a host's health check to a wait. It reports whether the check was failing halfway through the wait.
 func (s *story) addErrorsOf(host netip.Addr, wait *Reason) bool {
 	failed := s.failedCheckOn(host, wait.Time.Add(seconds(wait.Seconds/2)))
 	if failed != nil {

@@ -78,7 +78,7 @@ func (s *senders) reset(addr netip.Addr) {
 	from.lastReset = now
 }
 
-// lapsed returns the expected sender that has had no client served for the longest time, and since when; zero: there is none.
+// lapsed returns the expected sender that lost its header first, and when. If no sender has lost it, both results are zero.
 func (s *senders) lapsed(isExpected func(netip.Addr) bool) (first netip.Addr, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

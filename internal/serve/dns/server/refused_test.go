@@ -104,7 +104,7 @@ func TestLockouts(t *testing.T) {
 	})
 }
 
-// Programs on the host itself are clients, too. The daemon's self-check is none.
+// Programs on the host itself are clients, too. The daemon's self-check is not a client.
 func TestLockoutsOfLoopback(t *testing.T) {
 	for _, client := range []string{"127.0.0.1", "::1"} {
 		view := dnstest.Table(t, dnstest.House)
