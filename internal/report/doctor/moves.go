@@ -28,7 +28,7 @@ func (x *search) adviseMoves(services []Service) {
 		lacksBackend := func(c roster.Candidate) bool { return !x.hosts[c.Address].hasBackend(f.Arguments["listener"]) }
 		switch {
 		case availability.IsOfResolver(f.Problem):
-			x.adviseOtherResolver(f, byName)
+			x.adviseOtherResolver(f, byName, harmAfter)
 		case len(standbys) == 0:
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
@@ -76,7 +76,7 @@ func (x *search) preempts(host netip.Addr, alias string) bool {
 
 // adviseOtherResolver offers to move the services that the fault of a resolver harms, if those of their standbys are up.
 // Standbys have no clients, so that says little of their upstreams, and nothing of a load that would move with the address.
-func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service) {
+func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service, harmAfter map[string]problem.Harm) {
 	isOfUpstream := f.Kind == problem.KindUpstream
 	if !isOfUpstream && f.Harm() != problem.AllClients {
 		return
@@ -88,6 +88,9 @@ func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service)
 		alias := e.harms.Name
 		standbys := moveTargets(byName[alias], e.host)
 		if len(standbys) == 0 || slices.ContainsFunc(standbys, func(c roster.Candidate) bool { return !x.resolvesFor(c.Address, alias) }) {
+			continue
+		}
+		if isOfUpstream && harmAfter[alias] != problem.Harmless { // that is a mere try, too
 			continue
 		}
 		offer := "To try one: mrkmctl move " + string(shell.Word(alias))

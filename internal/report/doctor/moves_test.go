@@ -81,3 +81,29 @@ func TestNoMoveTowardsFault(t *testing.T) {
 		}
 	}
 }
+
+// TestMoveTowardsSmallFault: a fault that harms some clients on the next host is worth the end of an outage, but no mere try.
+func TestMoveTowardsSmallFault(t *testing.T) {
+	const uses = ` {"resolver":true,"resolver_of":["shop"]}`
+	const hasBackend = `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true}]}]}`
+	const small, large = "raise web-2 clients-reset listener=other alias=shop", "raise web-2 not-listening listener=other alias=shop"
+	for fault, endsOutage := range map[string]bool{
+		"no-backend listener=front alias=shop": true,
+		"no-dns":                               true,
+		"unreached alias=shop":                 false,
+		"no-names":                             false,
+	} {
+		for onNext, moves := range map[string]bool{"#": true, small: endsOutage, large: false} {
+			s := newStory(t)
+			for _, line := range []string{"facts web-1" + uses, "facts web-2" + uses, hasBackend, "raise web-1 " + fault, onNext} {
+				s.read(line)
+			}
+			s.outcome()
+			all := Assess(s.Cluster).All()
+			advises := func(f Finding) bool { return strings.Contains(f.Remedy, "mrkmctl move shop") }
+			if slices.ContainsFunc(all, advises) != moves {
+				t.Errorf("%s, and %q: advice to move is %v, want %v", fault, onNext, !moves, moves)
+			}
+		}
+	}
+}
