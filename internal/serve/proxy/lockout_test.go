@@ -38,9 +38,11 @@ func TestLapsedSender(t *testing.T) {
 		{"two processes take turns at first", "+_+-+-.+-.-.-.-", true},
 		{"long after a stray client", "+_+-_+__________-.-.-.-", true},
 		{"a pool that was opened long ago", "+++_-.-.-.-", true},
+		{"a pool loses it a second time", "+++_-.-.-.-...+++_-.-.-.-", true},
 		{"lost again after a rollback", "+_+.-.-.-.-...+_+.-.-.-.-", true},
 		{"the header is back", "+_+-.-.-.-+", false},
 		{"no clients any more", "+_+-.-.-.-_", false},
+		{"a scanner that returns", "-.-.-.-_-.-.-.-", false},
 		{"a scanner", "-.-.-.-.-.-", false},
 		{"a short scan from the sender", "+_+------.-", false},
 		{"rare strays", "+_+-_-_-_-", false},
@@ -73,4 +75,16 @@ func TestLapsedSender(t *testing.T) {
 			problemtest.Want(t, s.problems)
 		})
 	}
+}
+
+// BenchmarkServedSender measures what a connection with a PROXY header costs, if all loops share one listener.
+func BenchmarkServedSender(b *testing.B) {
+	var s senders
+	from := netip.MustParseAddr("10.0.0.9")
+	b.ReportAllocs()
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			s.served(from)
+		}
+	})
 }

@@ -52,7 +52,7 @@ func (s *senders) served(addr netip.Addr) {
 	defer s.mu.Unlock()
 	from := s.of(addr)
 	switch {
-	case min(time.Since(from.firstSeen), time.Since(from.lastReset)) >= maxLapsePause:
+	case from.isQuiet():
 		from.isProven, from.firstReset = true, time.Time{}
 	case time.Since(from.firstReset) > senderReload:
 		from.isProven = false
@@ -65,8 +65,8 @@ func (s *senders) reset(addr netip.Addr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	from, now := s.of(addr), time.Now()
-	if from.lastReset.IsZero() && now.Sub(from.firstSeen) >= maxLapsePause { // as one with a pool, which seldom connects
-		from.isProven = true
+	if from.resets == 0 && from.isQuiet() { // it was served last, and may have a pool, which seldom connects
+		from.isProven, from.firstReset = true, time.Time{}
 	}
 	if from.firstReset.IsZero() {
 		from.firstReset = now
@@ -88,6 +88,11 @@ func (s *senders) lapsed(isExpected func(netip.Addr) bool) (first netip.Addr, si
 		}
 	}
 	return first, since
+}
+
+// isQuiet reports whether it has been known for maxLapsePause, and has had no reset in that time.
+func (s *sender) isQuiet() bool {
+	return min(time.Since(s.firstSeen), time.Since(s.lastReset)) >= maxLapsePause
 }
 
 func (s *sender) hasLapsed() bool {
