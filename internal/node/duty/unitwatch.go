@@ -163,7 +163,7 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 		row, reason := problem.UnitDown, cmp.Or(unit.Reason, "it does not run")
 		switch {
 		case unit.State == systemd.Changing:
-			row, reason = problem.UnitBusy, cmp.Or(unit.Awaits, unit.Reason, "systemd has a job for it")
+			row, reason = problem.UnitBusy, cmp.Or(unit.Awaits, unit.Reason)
 		case unit.State != systemd.Running && isAdded:
 			row, reason = problem.UnitAdded, "a reload has added it, and the units after it are stopped until it runs"
 		case unit.State != systemd.Running:
