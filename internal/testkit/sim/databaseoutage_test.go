@@ -1,10 +1,13 @@
 package sim_test
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/core/cause"
+	"murakumo/internal/node/duty"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
 )
@@ -38,4 +41,60 @@ func TestDatabaseRestartBetweenPolls(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Two hosts take turns in waiting for the data of a dead primary. Each wait ends with its attempt, after at most 8 s.
+func TestWaitForDataEndsWithAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newDatabaseStory(t, sim.NewCluster(t, 3))
+		defer s.end()
+		for _, line := range []string{
+			"the database runs", "the server of 2 is disconnected", "the server of 3 is disconnected", "wait 12s",
+			"1 dies", "for 40s no commit is confirmed", "1 starts", "within 40s 1 confirms commits", "wait 10s",
+		} {
+			s.tell(line)
+		}
+		for _, h := range s.Hosts[1:] {
+			var waits []float64
+			for _, e := range h.Journal() {
+				if e.Event == journal.Waited && e.Cause.Is(cause.WaitData) {
+					waits = append(waits, e.Seconds)
+				}
+			}
+			if len(waits) == 0 || slices.Max(waits) > 8 {
+				t.Errorf("%v has waited for %v seconds", h.Addr, waits)
+			}
+		}
+		s.tell(`within 1s the history on 2 has "for the data of server-01"`)
+	})
+}
+
+// A daemon has no server examined whose commits wait, or that does not follow. An operator has.
+func TestExamineIfCalm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newDatabaseStory(t, sim.NewCluster(t, 3))
+		defer s.end()
+		expect := func(isCalm bool) {
+			t.Helper()
+			peers := s.Hosts[2].Core().Peers
+			for _, h := range s.Hosts[:2] {
+				if got, err := duty.ExamineIfCalmRequest.Ask(t.Context(), peers, h.Addr, sim.Service); err != nil || got != isCalm {
+					t.Errorf("%v is examined for a daemon: %v, %v; want %v", h.Addr, got, err, isCalm)
+				}
+				if got, err := duty.ExamineRequest.Ask(t.Context(), peers, h.Addr, sim.Service); err != nil || !got {
+					t.Errorf("%v is not examined for an operator: %v", h.Addr, err)
+				}
+			}
+		}
+		s.tell("commits are strict")
+		s.setUp()
+		expect(true)
+		s.tell("the server of 2 is disconnected")
+		s.tell("the server of 3 is disconnected")
+		s.tell("for 15s no commit is confirmed")
+		expect(false)
+		s.tell("the server of 2 works")
+		s.tell("wait 10s")
+		expect(true)
+	})
 }
