@@ -67,7 +67,7 @@ type Backend struct {
 	latest    time.Time // when the attempt began that decided last
 	why       error     // why it is not used
 
-	fullSince    time.Time // when full was set
+	fullSince    time.Time // when a check has first found it full
 	fullChecks   int       // how many checks have set it since then
 	suspect      bool      // its latest check has failed
 	failingSince time.Time // see [State]
@@ -360,7 +360,7 @@ func (p *Pool) SetFull(b *Backend, why error) (began bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	began = why != nil && b.full == nil && !b.unhealthy
-	if b.full == nil {
+	if !errors.Is(b.full, check.ErrFull) {
 		b.fullSince, b.fullChecks = time.Now(), 0
 	}
 	b.fullChecks++
