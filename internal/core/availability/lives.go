@@ -46,14 +46,21 @@ func (l *Lives) Running(at time.Time) {
 	l.age = at.Sub(l.began)
 }
 
-// Died takes a look that has found a dead unit. If no look has seen it last, the outage is as old as its start.
-func (l *Lives) Died(death problem.Unit, at time.Time) {
+// OutSince returns since when a unit has served nobody that a look finds not running. If no look has
+// seen it last, that is since its start.
+func (l *Lives) OutSince(found time.Time) time.Time {
 	switch {
 	case l.IsDown():
-		death.Since = l.death.Since
+		return l.death.Since
 	case !l.began.IsZero() && l.age < UnitLookEvery:
-		death.Since = l.began
+		return l.began
 	}
+	return found
+}
+
+// Died takes a look that has found a dead unit.
+func (l *Lives) Died(death problem.Unit, at time.Time) {
+	death.Since = l.OutSince(death.Since)
 	if !l.began.IsZero() {
 		l.lastLife, l.short = at.Sub(l.began), l.short+1
 	}

@@ -176,7 +176,7 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 			u.down.Since = was.Since
 		}
 		if u.downRow, u.downManner = row, hasEnded; unit.State == systemd.Changing {
-			u.downManner = unit.Reason
+			u.downManner, u.down.Since = unit.Reason, u.lives.OutSince(u.down.Since)
 		}
 		if unit.State != systemd.Changing && u.isListed(unit.Name) { // a start would fail at the typo
 			if !isAdded {

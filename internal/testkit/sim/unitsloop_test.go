@@ -287,3 +287,18 @@ func TestHookRunsAgainAfterDeath(t *testing.T) {
 		return active
 	})
 }
+
+// TestSystemdRestartsAtOnceAfterFailover: the first look finds the unit between two lives. The outage has not ended with the takeover.
+func TestSystemdRestartsAtOnceAfterFailover(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next, began := c.Hosts[1], time.Now()
+		c.Hosts[0].Kill()
+		c.Within(time.Minute, "the units have started", func() string { return runsOn(c, next) })
+		time.Sleep(800 * time.Millisecond)
+		next.EditUnit("server", func(u *sim.Unit) { u.State, u.Reason = systemd.Changing, "it is starting" })
+		time.Sleep(5 * time.Second)
+		wantWords(t, historySince(t, next, began), "1 outage", "mysql-server is down", "!mysql-server was down")
+		next.EditUnit("server", func(u *sim.Unit) { u.State, u.Reason = systemd.Running, "" })
+		return next
+	})
+}
