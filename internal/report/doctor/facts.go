@@ -60,7 +60,7 @@ type Facts struct {
 	Statics []string `json:"statics,omitempty"`
 	// Lasting has its own services, listeners and resolver that are not up, each since when.
 	Lasting []availability.Period `json:"lasting,omitempty"`
-	// Ended has for some services the latest outage that only this host saw. It may go on at another host.
+	// Ended has for some services the latest outage and degraded time that only this host saw. They may go on at another host.
 	Ended []availability.Period `json:"ended,omitempty"`
 
 	Former

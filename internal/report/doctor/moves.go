@@ -62,7 +62,7 @@ func (x *search) harmAfterMove(s Service) (worst problem.Harm) {
 func (x *search) moveAdvice(f *fault) string {
 	switch {
 	case x.hasFollowed(f):
-		return "This outage began on another host, so look first at what the hosts have in common."
+		return "This began on another host, so look first at what the hosts have in common."
 	case x.preempts(f.Host, f.Alias):
 		return "To try another host, run on {host}: mrkmctl drain {alias}"
 	}
@@ -114,12 +114,14 @@ func (x *search) resolvesFor(host netip.Addr, alias string) bool {
 		x.standings[availability.OfResolver(host)].State == availability.Up
 }
 
-// hasFollowed reports whether another host has served nobody during the present outage of a fault's service.
+// hasFollowed reports whether another host has had the present state of a fault's service before, without a pause.
 func (x *search) hasFollowed(f *fault) bool {
 	now := x.standings[availability.OfService(f.Alias)]
-	isPart := func(p availability.Period) bool { return p.Subject == now.Subject && p.To.After(now.Since) }
+	isPart := func(p availability.Period) bool {
+		return p.Subject == now.Subject && p.State == now.State && p.To.After(now.Since)
+	}
 	hadPart := func(h *Host) bool { return h.Address != f.Host && slices.ContainsFunc(h.Facts.Ended, isPart) }
-	return now.State == availability.Down && !now.Since.IsZero() && slices.ContainsFunc(x.telling(), hadPart)
+	return !now.Since.IsZero() && slices.ContainsFunc(x.telling(), hadPart)
 }
 
 // moveTargets returns the standbys to which an operator could move a service away from a host.

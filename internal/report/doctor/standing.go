@@ -86,7 +86,7 @@ func (x *search) dateSubjects() {
 			}
 		}
 	}
-	x.extendOutages()
+	x.extendAcrossHosts()
 	x.shortenOutages()
 }
 
@@ -119,8 +119,8 @@ func (x *search) shortenOutages() {
 // handOver is the longest time between the parts of one outage on two hosts.
 const handOver = 2 * time.Second
 
-// extendOutages dates an outage from its beginning on an earlier active host.
-func (x *search) extendOutages() {
+// extendAcrossHosts dates an outage or a degraded time from its beginning on an earlier active host.
+func (x *search) extendAcrossHosts() {
 	var ended []availability.Period
 	for _, h := range x.telling() {
 		ended = append(ended, h.Facts.Ended...)
@@ -128,7 +128,7 @@ func (x *search) extendOutages() {
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {
 		s := x.standings[p.Subject]
-		if s.State == availability.Down && p.From.Before(s.Since) && s.Since.Sub(p.To) <= handOver {
+		if s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= handOver {
 			x.standings[p.Subject] = datedBy(s, p)
 		}
 	}

@@ -38,12 +38,18 @@ type States struct {
 	known  map[problem.Key]time.Time // the problems of the latest look, with their beginnings
 	// servedHere is that of the latest look.
 	servedHere map[string]bool
-	// ended has the latest outage of each service that a problem of this host has caused.
-	ended map[availability.Subject]availability.Period
+	// ended has the latest outage and the latest degraded time of each service that a problem of this host has caused.
+	ended map[subjectState]availability.Period
 	// tookOver has when a host has last begun to serve each service.
 	tookOver map[availability.Subject]time.Time
 	// harms has the latest look in which a problem has harmed a subject.
 	harms map[harm]time.Time
+}
+
+// subjectState is a subject in one of its states.
+type subjectState struct {
+	availability.Subject
+	state availability.State
 }
 
 // harm is a problem as a cause of the state of a subject.
@@ -171,7 +177,7 @@ func (s *States) Update(look Look) []Entry {
 	}
 	for _, subject := range slices.SortedFunc(maps.Keys(s.latest), availability.Subject.Compare) {
 		if _, stays := next[subject]; !stays {
-			delete(s.ended, subject)
+			maps.DeleteFunc(s.ended, func(key subjectState, _ availability.Period) bool { return key.Subject == subject })
 			delete(s.tookOver, subject)
 			gone := condition{withdrawn: true, static: s.latest[subject].static}
 			changes = append(changes, change{Subject: subject, noted: noted{condition: gone, changed: look.Time}})
@@ -256,19 +262,20 @@ func (s *States) mayBeOlder(c change, before noted) bool {
 
 // noteEnd takes the state of a subject that has ended.
 func (s *States) noteEnd(subject availability.Subject, n noted, at time.Time) {
-	if subject.Kind != availability.Service || n.state != availability.Down || !n.harmed {
+	isHarm := n.state == availability.Down || n.state == availability.Degraded
+	if subject.Kind != availability.Service || !isHarm || !n.harmed {
 		return
 	}
 	if s.ended == nil {
-		s.ended = map[availability.Subject]availability.Period{}
+		s.ended = map[subjectState]availability.Period{}
 	}
-	s.ended[subject] = availability.Period{Subject: subject, State: n.state, From: n.since, To: at, OrEarlier: n.orEarlier, Unnoticed: n.unnoticed}
+	s.ended[subjectState{subject, n.state}] = availability.Period{Subject: subject, State: n.state, From: n.since, To: at, OrEarlier: n.orEarlier, Unnoticed: n.unnoticed}
 }
 
-// Ended returns for each service the latest outage that a problem of this host has caused, the latest first.
+// Ended returns for each service the latest outage and the latest degraded time that a problem of this host has caused, the latest first.
 func (s *States) Ended() []availability.Period {
 	return slices.SortedFunc(maps.Values(s.ended), func(a, b availability.Period) int {
-		return cmp.Or(b.To.Compare(a.To), a.Subject.Compare(b.Subject))
+		return cmp.Or(b.To.Compare(a.To), a.Subject.Compare(b.Subject), a.State.Compare(b.State))
 	})
 }
 

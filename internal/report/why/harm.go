@@ -33,17 +33,20 @@ func (t *timeline) localHarms(alias string) (all []*record) {
 }
 
 // harmIncidents returns one incident for the harms with one cause that began together, or kept returning.
+// A harm that goes on without a pause stays one incident, whatever its cause and its host become.
 func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*Incident) {
 	slices.SortStableFunc(harms, func(a, b *record) int { return a.from.Compare(b.from) })
 	var groups []*harmGroup
 	for _, r := range harms {
-		g := last(groups, func(g *harmGroup) bool { return r.belongsTo(g) && !t.leavesOut(g.span, r.span) })
+		g := last(groups, func(g *harmGroup) bool { return len(g.latest) == 1 && r.continues(g.latest[r.subject]) })
 		if g == nil {
-			g = &harmGroup{span: r.span, first: r, subjects: map[availability.Subject]bool{}}
+			g = last(groups, func(g *harmGroup) bool { return r.belongsTo(g) && !t.leavesOut(g.span, r.span) })
+		}
+		if g == nil {
+			g = &harmGroup{span: r.span, first: r, latest: map[availability.Subject]*record{}, continued: map[*record]*record{}}
 			groups = append(groups, g)
 		}
-		g.span, g.subjects[r.subject] = g.join(r.span), true
-		g.records, r.told = append(g.records, r), true
+		g.add(r)
 	}
 	for _, g := range groups {
 		all = append(all, t.harmIncident(g, troubles))
@@ -54,28 +57,48 @@ func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*I
 // harmGroup has the records of one incident.
 type harmGroup struct {
 	span
-	first    *record
-	records  []*record
-	subjects map[availability.Subject]bool
+	first   *record
+	records []*record
+	latest  map[availability.Subject]*record
+	// continued has for a record the one that it continues.
+	continued map[*record]*record
+}
+
+func (g *harmGroup) add(r *record) {
+	if before := g.latest[r.subject]; r.continues(before) {
+		g.continued[r] = before
+	}
+	g.span, g.latest[r.subject] = g.join(r.span), r
+	g.records, r.told = append(g.records, r), true
+}
+
+// continues reports whether a record begins where another one of its subject and state ends, which may
+// be nil. Two hosts look at different times.
+func (r *record) continues(before *record) bool {
+	if before == nil || before.state != r.state {
+		return false
+	}
+	isHandedOver := before.event.Node != r.event.Node && r.from.Sub(before.to).Abs() < lookDelay
+	return isHandedOver || before.to.Equal(r.from)
 }
 
 func (r *record) belongsTo(g *harmGroup) bool {
 	first, latestOne := g.first, g.records[len(g.records)-1]
-	if r.state != first.state || r.subject.Kind != first.subject.Kind || r.event.Entry.Cause != first.event.Entry.Cause {
+	if r.state != first.state || r.subject.Kind != first.subject.Kind {
 		return false
 	}
-	if before := last(g.records, func(o *record) bool { return o.subject == r.subject }); before != nil {
+	hasCauseOf := func(other *record) bool { return r.event.Entry.Cause == other.event.Entry.Cause }
+	if before := g.latest[r.subject]; before != nil {
 		blamesSame := slices.Equal(before.event.Entry.Peers, r.event.Entry.Peers)
-		return blamesSame && r.from.Sub(g.to) < flapping
+		return (hasCauseOf(first) || hasCauseOf(before)) && blamesSame && r.from.Sub(g.to) < flapping
 	}
-	return r.from.Sub(latestOne.from) < atOnce
+	return hasCauseOf(first) && hasCauseOf(latestOne) && r.from.Sub(latestOne.from) < atOnce
 }
 
-// reasonOf returns the reason of a record. One that goes on in another manner has its length: it can have taken most of the time.
+// reasonOf returns the reason of a record. One that continues another has its length: it can have taken most of the time.
 func (g *harmGroup) reasonOf(r *record) Reason {
 	why := r.reason()
-	precedes := func(o *record) bool { return o != r && o.subject == r.subject && o.to.Equal(r.from) }
-	if why.manner != "" && slices.ContainsFunc(g.records, precedes) {
+	if g.continued[r] != nil {
 		why.until = r.to
 	}
 	return why
@@ -83,12 +106,16 @@ func (g *harmGroup) reasonOf(r *record) Reason {
 
 func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 	in := &Incident{span: g.span, node: g.first.event.Node}
-	in.Subjects = slices.SortedFunc(maps.Keys(g.subjects), availability.Subject.Compare)
+	in.Subjects = slices.SortedFunc(maps.Keys(g.latest), availability.Subject.Compare)
 	var periods []availability.Period
 	var lines []*Event
 	told := map[*Event]bool{}
 	for _, r := range g.records {
-		periods = append(periods, periodOf(r.subject, r.state, r.span))
+		when := r.span
+		if before := g.continued[r]; before != nil {
+			when.from = earliest(when.from, before.to)
+		}
+		periods = append(periods, periodOf(r.subject, r.state, when))
 		if !told[r.event] {
 			told[r.event], lines = true, append(lines, r.line())
 			in.add(g.reasonOf(r))
@@ -110,9 +137,10 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 		in.Degraded = length.Seconds()
 	}
 	row := g.first.event.Entry.Problem().Row
-	in.Unsure, in.AtMost = in.Unsure || row.NoticedLate || g.isIntermittent(troubles), in.AtMost || row.EndsLate
+	in.Unsure = in.Unsure || row.NoticedLate || g.isIntermittent(troubles)
 	for _, r := range g.records {
-		in.Unsure, in.AtMost = in.Unsure || r.event.Entry.Late, in.AtMost || r.event.Entry.Early
+		e := r.event.Entry
+		in.Unsure, in.AtMost = in.Unsure || e.Late, in.AtMost || e.Early || e.Problem().Row.EndsLate
 	}
 	in.AtMost = in.AtMost || g.first.event.Entry.Static // it begins with the last good check
 	if row.Lasts > 0 {
@@ -142,6 +170,8 @@ func (t *timeline) harmTitle(in *Incident, state availability.State, length time
 	}
 	lasted := bounded(length, in.Unsure, in.AtMost)
 	switch {
+	case in.Times > 1 && in.lasts():
+		return fmt.Sprintf("%s %s %v again: %d times, for %s in total", what, is, state, in.Times, lasted)
 	case in.Times > 1:
 		return fmt.Sprintf("%s %s %v %d times, for %s in total", what, was, state, in.Times, lasted)
 	case in.lasts():

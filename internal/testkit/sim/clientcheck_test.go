@@ -729,3 +729,19 @@ func TestTesterWithoutInterface(t *testing.T) {
 		return active
 	})
 }
+
+// TestDegradedAcrossAMove: a move that helps nobody does not make the fault younger.
+func TestDegradedAcrossAMove(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next, began := c.Hosts[1], time.Now()
+		setWayOf(c, c.Hosts[2], sim.Refused)
+		time.Sleep(20 * time.Second)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(12 * time.Second)
+		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for 3")
+		wantWords(t, historySince(t, next, began), "mysql-server is degraded", "!was degraded", "!2 times")
+		return next
+	})
+}
