@@ -112,7 +112,12 @@ func (d *driver) Follow(ctx context.Context, own database.PositionReport, from d
 }
 
 func (d *driver) Fetch(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
-	return d.report(ctx, func() error { return d.servers.Fetch(d.host, own, from) })
+	return d.report(ctx, func() error {
+		if d.servers.Product.Volatile { // as with Redis, the host with newer data goes first
+			return modelserver.ErrFailed
+		}
+		return d.servers.Fetch(d.host, own, from)
+	})
 }
 
 func (d *driver) Promote(ctx context.Context, timeline uint64, g database.SyncGroup) error {
