@@ -295,6 +295,8 @@ func (d *dutyStep) shouldRelease() (reason Reason, why cause.Cause) {
 	case mixed:
 		// It would not take over as long as this one publishes the alias.
 		return "", cause.MixedActive.By(older.Owner)
+	case successor && d.Failed && d.mayFinish():
+		return "", why
 	case successor && d.Failed && d.isRunning():
 		return ReasonFailover, can(cause.Late)
 	case d.awaitsRelief():

@@ -175,6 +175,11 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 			n.vip, held = n.expired.IsZero(), true
 		case DropVIPs, RestoreVIPs:
 			n.vip, n.expired = e.Do == RestoreVIPs, time.Time{}
+		case StopHook:
+			// All hooks of the model end in time.
+			if n.Healthy && !n.frozen && !f.rule.Relief && f.now.Before(n.hookEnd) {
+				f.t.Fatalf("%d stops a hook that has time left: %s\n%s", n.id+1, e.Why, strings.Join(f.log, "\n"))
+			}
 		case RunHook:
 			if f.rule.Service && e.Status == "active" && !n.vip {
 				f.t.Fatalf("%d starts its service without the VIP", n.id+1)
@@ -427,6 +432,25 @@ func TestDutyUnhealthyRival(t *testing.T) {
 		f.run(10 * time.Second)
 		if wrong := f.settled(); wrong != "" {
 			t.Fatalf("seed %d: %s\n%s", seed, wrong, strings.Join(f.log, "\n"))
+		}
+	}
+}
+
+// TestDutyAttemptGetsItsTime: on-activate has failed again and again on the only healthy node, and is repaired. A standby recovers
+// during the next attempt, as a replica does when it has a primary again. The duty stays.
+func TestDutyAttemptGetsItsTime(t *testing.T) {
+	for seed := range uint64(20) {
+		f := newFleet(t, seed, 2, DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
+		first, standby := f.nodes[0], f.nodes[1]
+		first.broken, standby.Healthy = true, false
+		f.run(20 * time.Second)
+		first.broken = false
+		f.run(first.state.RetryAt.Sub(f.now) + tick)
+		first.hookEnd = f.now.Add(2 * time.Second)
+		standby.Healthy, f.moves = true, 0
+		f.run(10 * time.Second)
+		if wrong := f.settled(); wrong != "" || f.moves > 0 {
+			t.Fatalf("seed %d: %d moves, %s\n%s", seed, f.moves, wrong, strings.Join(f.log, "\n"))
 		}
 	}
 }

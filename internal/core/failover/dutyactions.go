@@ -257,6 +257,15 @@ func (d *dutyStep) hasFailed() bool {
 	return !d.RetryAt.IsZero() && (d.Failures >= maxFailures || !d.Began.IsZero() && d.now.Sub(d.Began) >= d.rule.ActivateTimeout)
 }
 
+// mayFinish reports whether an attempt runs, and goes on although earlier ones have failed and another node could take over. That node
+// may have recovered only because the attempt works, as a replica does. A standby that relieves this node would not wait for the attempt.
+func (d *dutyStep) mayFinish() bool {
+	hasTime := d.isRunning() && !d.Interrupted && d.now.Sub(d.RunningSince) < d.rule.ActivateTimeout
+	couldServe := d.at.Healthy && d.at.Obstacle == "" && d.at.Unreachable == ""
+	relievable := d.rule.Relief && d.Phase == Active
+	return hasTime && couldServe && !relievable
+}
+
 // reassert repairs what another active node did, once it has released the duty: its on-activate may
 // have moved something.
 func (d *dutyStep) reassert() {
