@@ -36,7 +36,9 @@ type Standing struct {
 	State State
 	// Since is when its problems began, or its active host fell silent; zero: that is not known.
 	Since time.Time
-	// OrEarlier reports that the state may have begun before Since. Package doctor sets it.
+	// Lost is the host whose silence Since is, if there is one.
+	Lost netip.Addr
+	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool
 	// FromLastGood reports that Since is only the last good check or poll.
 	FromLastGood bool
@@ -290,8 +292,9 @@ func (j judge) vacant(s roster.Service) Standing {
 		if j.isolated {
 			standing.State = Unknown
 		}
-		if c.Role == roster.Active {
-			standing.Since = latest(standing.Since, j.Silent[c.Address])
+		if since := j.Silent[c.Address]; c.Role == roster.Active && since.After(standing.Since) {
+			standing.Since, standing.Lost = since, c.Address
+			standing.OrEarlier = !s.HasDuty() // without heartbeats, a host is missed some seconds after its end
 		}
 	}
 	return standing

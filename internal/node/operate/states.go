@@ -147,7 +147,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		}
 	}
 	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
-	look.Statics = statics
+	look.Statics, look.Silent = statics, sight.Silent
 	look.Started, look.ServedHere = map[string]bool{}, map[string]bool{}
 	for _, s := range sight.Services {
 		own, _ := s.Candidate(self)

@@ -25,6 +25,8 @@ type Look struct {
 	// Started has the services that a host has begun to serve since the look before. It may have stopped again.
 	// ServedHere has those that this host serves, or has begun to.
 	Started, ServedHere map[string]bool
+	// Silent has the hosts that have just fallen silent.
+	Silent map[netip.Addr]time.Time
 	// Statics are the services among the standings that are static names, sorted.
 	Statics []string
 	// Words returns the texts of a problem.
@@ -36,8 +38,9 @@ type States struct {
 	first  time.Time // of all looks
 	latest map[availability.Subject]noted
 	known  map[problem.Key]time.Time // the problems of the latest look, with their beginnings
-	// servedHere is that of the latest look.
+	// servedHere and silent are those of the latest look.
 	servedHere map[string]bool
+	silent     map[netip.Addr]time.Time
 	// ended has the latest outage and the latest degraded time of each service that a problem of this host has caused.
 	ended map[subjectState]availability.Period
 	// tookOver has when a host has last begun to serve each service.
@@ -139,8 +142,8 @@ func (s *States) Update(look Look) []Entry {
 		if goesOn { // the new manner dates from this look, and casts no doubt on the beginning
 			standing.Since, c.cause.NoticedLate, c.cause.BeginsEarly = time.Time{}, false, false
 		}
-		if standing.Vacant && s.tookOver[c.Subject].Sub(standing.Since) > 2*time.Second { // a host has served since that heartbeat
-			standing.Since = time.Time{}
+		if standing.Vacant && s.wasServedSince(standing) {
+			standing.Since, standing.OrEarlier = time.Time{}, false
 		}
 		failed, checkFailed := s.newFailure(standing, look)
 		if checkFailed {
@@ -160,7 +163,7 @@ func (s *States) Update(look Look) []Entry {
 		} else {
 			// The first look finds all well with what the daemon is still trying for the first time.
 			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
-			c.orEarlier = c.orEarlier || s.mayBeOlder(c, before)
+			c.orEarlier = c.orEarlier || standing.OrEarlier || s.mayBeOlder(c, before)
 			if c.orEarlier && (standing.FromLastGood || c.code == problem.CheckFails.Code || c.cause.BeginsEarly) {
 				c.since = look.Time // the last good check is no lower bound: clients can have been served after it
 			}
@@ -183,12 +186,19 @@ func (s *States) Update(look Look) []Entry {
 			changes = append(changes, change{Subject: subject, noted: noted{condition: gone, changed: look.Time}})
 		}
 	}
-	s.latest, s.known, s.servedHere = next, map[problem.Key]time.Time{}, look.ServedHere
+	s.latest, s.known, s.servedHere, s.silent = next, map[problem.Key]time.Time{}, look.ServedHere, look.Silent
 	for _, p := range look.Problems {
 		s.known[p.Key()] = p.Since
 	}
 	s.noteHarms(look)
 	return entriesOf(changes, look)
+}
+
+// wasServedSince reports whether another host has served after the last sign of life from which a vacancy dates.
+func (s *States) wasServedSince(vacancy availability.Standing) bool {
+	_, wasLost := s.silent[vacancy.Lost]
+	servedOn := wasLost && s.latest[vacancy.Subject].isServed() || s.servedHere[vacancy.Name]
+	return servedOn || s.tookOver[vacancy.Subject].Sub(vacancy.Since) > 2*time.Second
 }
 
 // noteHarms keeps the causes of a look, and forgets those of subjects that the host no longer has.

@@ -409,3 +409,34 @@ func TestRecoveringHostNeedsNoRepair(t *testing.T) {
 		return c.Hosts[0]
 	})
 }
+
+// TestNameLosesItsHosts: its hosts send no heartbeats, so nobody knows when one has died. The outage begins with the last one.
+func TestNameLosesItsHosts(t *testing.T) {
+	fails, dies := func(c *sim.Cluster) { c.Hosts[0].Break() }, func(c *sim.Cluster) { c.Hosts[1].Kill() }
+	for name, story := range map[string]struct {
+		first, last func(*sim.Cluster)
+		headline    string
+	}{
+		"the last one dies":  {fails, dies, "DOWN for at least 1"},
+		"the last one fails": {dies, fails, "DOWN for 2"},
+		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }, "DOWN for 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := sim.NewCluster(t, 3)
+				defer c.Stop()
+				for _, h := range c.Hosts {
+					h.Edit(func(cfg *config.Config) { cfg.ActivityChecks = nil })
+				}
+				c.Start()
+				c.Hosts[2].Break()
+				time.Sleep(time.Minute)
+				story.first(c)
+				time.Sleep(20 * time.Second)
+				story.last(c)
+				time.Sleep(21 * time.Second)
+				wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), story.headline)
+			})
+		})
+	}
+}
