@@ -35,6 +35,14 @@ var (
 		Remedy: "Bring {missing} back: start or repair that host, its daemon and its database server. The takeover then goes on with its data. " +
 			"If {missing} cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
+	awaitsAllData = awaitsData.If("it needs each of several hosts", problem.Row{
+		Remedy: "Bring {missing} back: start or repair each host, its daemon and its database server. Then the one with the newest data takes over. " +
+			"If one cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
+	})
+	doubtsOwnData = awaitsData.If("only the data of the host that takes over are in doubt", problem.Row{
+		Title:  "the data of {alias} on {best} may lack transactions, and no other host is known to have them",
+		Remedy: "Bring back the data that have them, if you can. To go on with what is there, run on {best}: mrkmctl accept-loss {alias}. {loss}",
+	})
 	awaitsPromotion = Define[choice](problem.Row{
 		Code: "awaits-promotion", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
 		Explains: []problem.Code{empty.Code, problem.Unfollowing.Code, problem.Behind.Code},
@@ -193,17 +201,28 @@ func (hosts Hosts) waitingTakeover(alias string) (all List) {
 		return nil
 	}
 	best := slices.MaxFunc(waiting, func(a, b Host) int { return a.Summary.Newest.Compare(b.Summary.Newest) })
-	var missing Hosts
-	for _, a := range best.Summary.Missing {
-		known := hosts.filter(func(h Host) bool { return h.Address == a })
-		missing = append(missing, append(known, Host{Name: a.String()})[0]) // it may have been removed
+	awaited, between := best.Summary.Awaited(best.Address)
+	row := awaitsData
+	if len(awaited) == 0 {
+		row = doubtsOwnData
+	} else if len(best.Summary.Unheard) > 1 {
+		row = awaitsAllData
 	}
-	return List{awaitsData.With(wait{
+	return List{row.With(wait{
 		Alias:   alias,
-		Missing: missing.names(" or "),
+		Missing: hosts.at(awaited).names(between),
 		Best:    best.Name,
-		Loss:    describeLoss(best.Summary.Newest, best.Summary.NewestIsBound, missing),
+		Loss:    describeLoss(best.Summary.Newest, best.Summary.NewestIsBound, hosts.at(best.Summary.Missing)),
 	})}
+}
+
+// at returns the hosts with these addresses. One that was removed has its address as its name.
+func (hosts Hosts) at(addresses []netip.Addr) (all Hosts) {
+	for _, a := range addresses {
+		known := hosts.filter(func(h Host) bool { return h.Address == a })
+		all = append(all, append(known, Host{Name: a.String()})[0])
+	}
+	return all
 }
 
 // describeLoss explains what is lost if a host takes over without the missing hosts. newest is the

@@ -59,6 +59,9 @@ type Summary struct {
 	Foreign bool `json:"foreign,omitempty"`
 	// Missing are the hosts whose reports a takeover waits for. One of them is enough to go on.
 	Missing []netip.Addr `json:"missing,omitempty"`
+	// Unheard is set if each of those has lost its data in a restart, as with Redis. The takeover then
+	// goes on with the newest data, when all of these hosts have reported theirs.
+	Unheard []netip.Addr `json:"unheard,omitempty"`
 	// SetBack are the hosts whose data do not count in that takeover, because they are older than the
 	// position that the arbiter has stored for them.
 	SetBack []netip.Addr `json:"set_back,omitempty"`
@@ -185,4 +188,13 @@ func (d Summary) Waits() string {
 		return fmt.Sprintf("strict: true does not count before %d replicas follow", d.Synchronous)
 	}
 	return ""
+}
+
+// Awaited returns the other hosts for which the takeover by a host waits, and the word between their
+// names. There are none if only its own data are in doubt.
+func (d Summary) Awaited(own netip.Addr) (hosts []netip.Addr, between string) {
+	if len(d.Unheard) > 0 {
+		return d.Unheard, " and "
+	}
+	return slices.DeleteFunc(slices.Clone(d.Missing), func(h netip.Addr) bool { return h == own }), " or "
 }

@@ -171,8 +171,19 @@ func (s *step) othersHaveBetterData(own Assessment) bool {
 // isLastResort reports whether the product loses data in a restart, and all data hosts have
 // responded. No host will ever have more than the newest of these reports.
 func (s *step) isLastResort() bool {
-	isSilent := func(p Peer) bool { return !s.Takeover.hasResponded(p.Host) }
-	return s.Server.Volatile && s.assess().Usable && !slices.ContainsFunc(s.otherHosts(), isSilent)
+	return s.hasLastResort() && len(s.silentHosts()) == 0
+}
+
+func (s *step) hasLastResort() bool { return s.Server.Volatile && s.assess().Usable }
+
+// silentHosts returns the other hosts that have not responded in this takeover.
+func (s *step) silentHosts() (all []netip.Addr) {
+	for _, p := range s.otherHosts() {
+		if !s.Takeover.hasResponded(p.Host) {
+			all = append(all, p.Host)
+		}
+	}
+	return all
 }
 
 // awaitMissingReports explains the wait to operators, and ends it at reportTimeout.
@@ -191,11 +202,19 @@ func (s *step) awaitMissingReports(own Assessment) {
 
 func (s *step) explainMissingReports(own Assessment) {
 	missing := s.missingReports()
-	why := "no other host is known to have all transactions: mrkmctl accept-loss " + s.cfg.Alias +
-		" goes on with what is there"
-	if others := (database.SyncGroup{Hosts: missing}).Without(s.cfg.Self); len(others) > 0 {
-		missing = others
-		why = "waits for " + anyOf(others) + ", which may have transactions that no other host has"
+	wayOut := "mrkmctl accept-loss " + s.cfg.Alias + " goes on with what is there"
+	why := "no other host is known to have all transactions: " + wayOut
+	const mayHaveMore = ", which may have transactions that no other host has"
+	others := database.SyncGroup{Hosts: missing}.Without(s.cfg.Self)
+	if len(others) > 0 {
+		missing, why = others, "waits for "+joined(others, " or ")+mayHaveMore
+	}
+	s.Wait.Unheard = nil
+	if s.hasLastResort() && len(without(others, s.Takeover.hasResponded)) == 0 { // no report that is missing can come any more
+		s.Wait.Unheard = s.silentHosts()
+	}
+	if len(s.Wait.Unheard) > 0 {
+		why = "waits for " + joined(s.Wait.Unheard, " and ") + mayHaveMore + "; " + wayOut
 	}
 	s.Wait.SetBack = s.setBackHosts()
 	switch {
@@ -208,13 +227,12 @@ func (s *step) explainMissingReports(own Assessment) {
 	s.Wait.Why = why
 }
 
-// anyOf joins addresses with "or".
-func anyOf(hosts []netip.Addr) string {
+func joined(hosts []netip.Addr, between string) string {
 	var names []string
 	for _, host := range hosts {
 		names = append(names, host.String())
 	}
-	return strings.Join(names, " or ")
+	return strings.Join(names, between)
 }
 
 // awaitsLivingHost reports whether a takeover that could go on still waits for the response of a

@@ -66,6 +66,8 @@ type Wait struct {
 	ServerFailed bool
 	// Missing are the hosts whose reports the latest takeover lacked. One of them is enough to go on.
 	Missing []netip.Addr
+	// Unheard: see [dbreport.Summary]. It counts only while hosts are missing.
+	Unheard []netip.Addr
 	// SetBack are the hosts that had fallen below the floor in that takeover. It counts only while
 	// hosts are missing.
 	SetBack []netip.Addr

@@ -70,7 +70,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		d.Missing = nil
 	}
 	if len(d.Missing) > 0 {
-		d.SetBack = s.Wait.SetBack
+		d.SetBack, d.Unheard = s.Wait.SetBack, s.Wait.Unheard
 	}
 	if d.Unready != "" {
 		d.Faults.Unready = s.Server.Unready

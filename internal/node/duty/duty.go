@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/host/hook"
 	"murakumo/internal/lib/task"
 	"murakumo/internal/lib/wake"
@@ -283,12 +284,22 @@ func (x *Duty) Describe(at *failover.Situation) {
 	}
 	var awaits cause.Cause
 	if s := x.db.runner.State(); s.HoldsLease() && s.Server.Up && len(s.Wait.Missing) > 0 {
-		awaits = cause.WaitData.By(s.Wait.Missing[0])
-		if len(s.Wait.Missing) > 1 {
+		awaits = dataWait(s.Wait, x.Catalog.View().Self())
+	}
+	x.data.Awaits(awaits)
+}
+
+// dataWait returns the wait for the data of other hosts; zero: only those of this host are in doubt.
+func dataWait(wait rules.Wait, self netip.Addr) (awaits cause.Cause) {
+	switch {
+	case len(wait.Unheard) > 0:
+		awaits = cause.WaitData.By(wait.Unheard[0])
+	case wait.Missing[0] != self:
+		if awaits = cause.WaitData.By(wait.Missing[0]); len(wait.Missing) > 1 {
 			awaits.Detail = "or another host"
 		}
 	}
-	x.data.Awaits(awaits)
+	return awaits
 }
 
 // describe sets what only this node knows. Of several obstacles, it names the first one. It returns the kind of hold if that

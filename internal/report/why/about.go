@@ -272,7 +272,10 @@ func (p *present) attempt(c roster.Candidate) string {
 		return "its on-activate has been running " + p.since(n.HookSince)
 	case n.Database == nil, c.Role == roster.Failed && n.Database.Role != dbreport.RoleTakingOver: // Missing outlasts an attempt
 	case len(n.Database.Missing) > 0 && p.waiting() != nil:
-		return "it waits for data of " + strings.Join(p.names(n.Database.Missing), " or ")
+		if awaited, between := n.Database.Awaited(c.Address); len(awaited) > 0 {
+			return "it waits for data of " + strings.Join(p.names(awaited), between)
+		}
+		return "its data may lack transactions"
 	case n.Database.Role == dbreport.RoleTakingOver:
 		return "its server does not accept writes yet"
 	}

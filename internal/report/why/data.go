@@ -57,8 +57,13 @@ func (p *present) sayPause() {
 // sayData explains what a takeover waits for, or what can happen to the data.
 func (p *present) sayData() {
 	if n := p.waiting(); n != nil {
-		p.say("The takeover waits for %s, which may have transactions that no other host has.", strings.Join(p.names(n.Database.Missing), " or "))
-		for _, c := range p.service.Select(func(c roster.Candidate) bool { return slices.Contains(n.Database.Missing, c.Address) }) {
+		awaited, between := n.Database.Awaited(n.Address)
+		if len(awaited) > 0 {
+			p.say("The takeover waits for %s, which may have transactions that no other host has.", strings.Join(p.names(awaited), between))
+		} else {
+			p.say("The data of %s may lack transactions, and no other host is known to have them.", n.Label())
+		}
+		for _, c := range p.service.Select(func(c roster.Candidate) bool { return slices.Contains(awaited, c.Address) }) {
 			p.say("%s: %s.", c.Label(), p.doing(c))
 		}
 		if setBack := n.Database.SetBack; len(setBack) > 0 {
