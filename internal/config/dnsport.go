@@ -119,3 +119,9 @@ func (l *loader) checkDNSPort(c *Config, file tree.Place) {
 		}
 	}
 }
+
+// UnboundDNSTarget returns the virtual IP and DNS port that the client check of an alias tests, if address leaves that IP out.
+func (c *Config) UnboundDNSTarget(d Duty) (at netip.AddrPort, found bool) {
+	at, found = d.ClientCheckTarget(c.Port)
+	return at, found && c.Port != 0 && !slices.Contains(c.Bind, at.Addr()) && !c.bindsWildcardOf(at.Addr())
+}

@@ -67,3 +67,31 @@ func TestDNSAliases(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatClientChecksTest(t *testing.T) {
+	const front = "proxy:\n  front:\n    backends: [10.0.0.3:8000]\n    listen: "
+	for _, c := range []struct {
+		keys, check       string
+		listener, unbound bool
+	}{
+		{front + "10.0.0.100:80\n", "http_get /", true, false},
+		{front + "10.0.0.100:80\n", "http_get '/' or tcp_check 81", false, false},
+		{front + "10.0.0.100:81\n", "http_get /", false, false},
+		{front + "10.0.0.1:80\n", "http_get /", false, false},
+		{"address: 10.0.0.1\n", "dns_check 'shop.example'", false, true},
+		{"address: 10.0.0.1\n", "http_get /", false, false},
+		{"address: 10.0.0.1\nport: 5300\n", "dns_check 'shop.example'", false, false},
+		{"address: [10.0.0.1, 10.0.0.100]\n", "dns_check 'shop.example'", false, false},
+		{"", "dns_check 'shop.example'", false, false},
+	} {
+		text := fmt.Sprintf("auth-key: /etc/murakumo.key\nhost: 10.0.0.1\n%salias:\n  - name: web\n    vip: 10.0.0.100/24\n    client-check: %s\n", c.keys, c.check)
+		cfg, err := Parse("f", []byte(text), testOptions())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, unbound := cfg.UnboundDNSTarget(cfg.Duties[0])
+		if listeners := cfg.TestedListeners(cfg.Duties[0]); (listeners != nil) != c.listener || unbound != c.unbound {
+			t.Errorf("%+v: got %q and %v", c, listeners, unbound)
+		}
+	}
+}

@@ -430,3 +430,31 @@ func (c *Config) AliasOfVIP(addr netip.Addr) string {
 	}
 	return ""
 }
+
+// ClientCheckTarget returns the virtual IP at which the client check tests a port, if it tests nothing else.
+func (d Duty) ClientCheckTarget(port uint16) (at netip.AddrPort, found bool) {
+	if d.ClientCheck == nil || !d.ClientCheck.OnlyConnectsTo(int(port)) {
+		return at, false
+	}
+	all := addressesAt(d.ClientCheck, port)
+	for i, a := range all {
+		if a.IsLoopback() {
+			all[i] = d.VIPs[0].Prefix.Addr()
+		}
+	}
+	if len(all) != len(d.ClientCheck.HostsAt(int(port))) || len(slices.Compact(all)) != 1 {
+		return at, false
+	}
+	return netip.AddrPortFrom(all[0], port), true
+}
+
+// TestedListeners returns the names of the listeners at the only address and port that the client check of an alias tests:
+// one, or one for TCP and one for UDP.
+func (c *Config) TestedListeners(d Duty) (names []string) {
+	for _, p := range c.Proxies {
+		if at, found := d.ClientCheckTarget(p.Listen.Port()); found && at == p.Listen {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}

@@ -6,6 +6,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/ports"
 	"murakumo/internal/node/clientcheck"
 )
 
@@ -19,9 +20,24 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, Changed: c.Look,
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached,
+		IsListenerDown: func(name string) bool { return c.IsListenerDown(name) }, WhyUnbound: c.whyUnbound,
 	})
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)
+}
+
+// whyUnbound returns a fault if a client check asks for DNS where neither this daemon nor another program listens.
+func (c *Core) whyUnbound(d config.Duty) problem.Faults {
+	cfg := c.config()
+	at, isUnbound := cfg.UnboundDNSTarget(d)
+	if !isUnbound || c.HasDNSPort == nil || !c.HasDNSPort() || !ports.IsClosed(at) {
+		return nil
+	}
+	var bound []string
+	for _, a := range cfg.Bind {
+		bound = append(bound, a.String())
+	}
+	return problem.DNSElsewhere.With(problem.DNSAddresses{VIP: at.Addr(), Tested: at, Bound: bound})
 }
 
 // dutyProblems returns those of the duties, in the light of their client checks.

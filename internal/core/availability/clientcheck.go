@@ -47,6 +47,11 @@ type ClientCheck struct {
 	RunsProgram bool
 	// Before is the state by earlier tests, also those at another host. Only a success ends it.
 	Before State
+	// ListenerDown reports that the check has succeeded once, and tests only a listener that is down on the active host.
+	// That host is then a witness, too.
+	ListenerDown bool
+	// Unbound is why nothing listens at the tested port of the active host, if that host can prove it.
+	Unbound problem.Faults
 }
 
 // Problems returns what the tests show about the service, and about their own setup.
@@ -55,7 +60,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	failing := selectTests(counting, Test.fails)
 	unproven := selectTests(c.Tests, Test.isUnproven)
 	// The failure of a single host can be its own fault, so it begins no outage.
-	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down)
+	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down || c.ListenerDown)
 	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
 	hasFailed := c.Before == Down || c.Before == Degraded
 	ofAll, ofSome := problem.Unreached, problem.PartlyUnreached
@@ -65,10 +70,12 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	switch {
 	case isConfirmed && allAgree: // the testers have no fault, so the problem names none
 		shown := slices.MaxFunc(failing, bySince)
-		all = append(all, ofAll.With(c.arguments(shown, nil)).Because(shown.faults()))
+		all = append(all, ofAll.With(c.arguments(shown, nil)).Because(c.faults(shown)))
 	case isConfirmed:
 		shown := slices.MinFunc(failing, bySince)
-		all = append(all, ofSome.With(c.arguments(shown, failing)).Because(shown.faults()))
+		all = append(all, ofSome.With(c.arguments(shown, failing)).Because(c.faults(shown)))
+	case c.ListenerDown && !slices.ContainsFunc(counting, Test.succeeds):
+		all = append(all, problem.TestedListenerDown.With(c.arguments(Test{}, nil)))
 	case hasFailed && !slices.ContainsFunc(counting, Test.succeeds):
 		all = append(all, c.stillUnreached())
 	}
@@ -104,11 +111,11 @@ func (c ClientCheck) stillUnreached() problem.Problem {
 }
 
 // faults returns what is known of the cause of a failure.
-func (t Test) faults() problem.Faults {
+func (c ClientCheck) faults(t Test) problem.Faults {
 	if t.Answered {
 		return problem.AnswersWithError.With(problem.None{})
 	}
-	return nil
+	return c.Unbound
 }
 
 // arguments returns those of a problem of these tests. One of them supplies the error and the time.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 func TestClientCheckProblems(t *testing.T) {
@@ -45,6 +47,39 @@ func TestClientCheckProblems(t *testing.T) {
 		}
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// The active host is a witness of its own listener. Only a test that succeeds refutes it.
+func TestClientCheckOfListenerThatIsDown(t *testing.T) {
+	succeeds, fails := Test{Proven: true}, Test{Proven: true, Failures: 2}
+	for name, c := range map[string]struct {
+		tests []Test
+		want  State
+	}{
+		"no tester":             {nil, Down},
+		"the only tester fails": {[]Test{fails}, Down},
+		"one of two succeeds":   {[]Test{fails, succeeds}, Degraded},
+		"clients are served":    {[]Test{succeeds}, Up},
+	} {
+		got := Up
+		for _, p := range (ClientCheck{Alias: "web", Tests: c.tests, ListenerDown: true}).Problems() {
+			got = After(p.Harm())
+		}
+		if got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// A port without a socket explains no answer that has come from it.
+func TestClientCheckOfUnboundPort(t *testing.T) {
+	unbound := problem.DNSElsewhere.With(problem.DNSAddresses{})
+	for _, answered := range []bool{false, true} {
+		all := ClientCheck{Tests: []Test{{Proven: true, Failures: 2, Answered: answered}}, Unbound: unbound}.Problems()
+		if len(all) != 1 || problem.DNSElsewhere.In(all[0].Faults) == answered {
+			t.Errorf("answered %v: %+v", answered, all)
 		}
 	}
 }

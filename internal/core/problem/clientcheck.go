@@ -48,6 +48,12 @@ var (
 		Title:  "the client-check of {alias} has not succeeded since it failed",
 		Remedy: "Wait a few seconds for the next tests.",
 	})
+	// TestedListenerDown stands in for tests that are missing. Unlike StillUnreached it is proved, so the history keeps it.
+	TestedListenerDown = Define[Tests](Row{
+		Code: "tested-listener-down", Kind: KindService, Severity: Critical, Clients: AllClients,
+		Title:  "the client-check of {alias} tests a listener that is down on {host}",
+		Remedy: "Repair that listener. To see it, run on {host}: mrkmctl proxies",
+	})
 	// NotifyFailed counts only beside client checks that fail, and has their harm: a notify script may end with any status.
 	NotifyFailed = Define[AliasDetail](Row{
 		Code: "notify-failed", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
@@ -78,7 +84,7 @@ var (
 )
 
 // OfClientChecks are the problems that only say that client checks fail.
-var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code}
+var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code, TestedListenerDown.Code}
 
 // AnswersWithError is why a client check fails although the network works.
 var AnswersWithError = DefineFault[None](FaultRow{
@@ -86,6 +92,20 @@ var AnswersWithError = DefineFault[None](FaultRow{
 	Reason: "a server answers at the address",
 	Remedy: "Correct what the answer names, in the service or in client-check. If it is not from this service, look for another program at that port, or another machine with the address.",
 })
+
+// DNSElsewhere is why a client check of the DNS port gets no answer.
+var DNSElsewhere = DefineFault[DNSAddresses](FaultRow{
+	Code: "dns-elsewhere", Title: "the DNS server of Murakumo does not listen at a virtual IP",
+	Reason: "nothing listens at {tested}: the key address limits the DNS server of Murakumo to {bound}",
+	Remedy: "Add {vip} to address in the file of each host of the service, and restart their daemons. If another DNS server is meant to listen there, start that one instead.",
+})
+
+// DNSAddresses are where a client check asks, and where the DNS server listens.
+type DNSAddresses struct {
+	VIP    netip.Addr
+	Tested netip.AddrPort
+	Bound  []string
+}
 
 // Tests are the client checks of an alias at its virtual IP. Peers have that result, or do not test.
 type Tests struct {

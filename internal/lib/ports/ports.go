@@ -98,6 +98,11 @@ func Covers(socket, a netip.Addr) bool {
 // Listens reports whether a program of this host accepts TCP connections to an address. The address need not be on this machine.
 func Listens(at netip.AddrPort) bool { return len(sockets("tcp").at(at, overlap)) > 0 }
 
+// IsClosed reports whether no program of this host listens at an address, over UDP or TCP.
+func IsClosed(at netip.AddrPort) bool {
+	return !Listens(at) && len(sockets("udp").at(at, overlap)) == 0
+}
+
 // IsBound reports whether a program of this host listens at just this address, and not at a wildcard.
 func IsBound(network string, at netip.AddrPort) bool {
 	return len(sockets(network).at(at, func(a, b netip.Addr) bool { return a == b })) > 0

@@ -24,6 +24,8 @@ type clientCheck struct {
 	timeout time.Duration
 	// fingerprint is equal for checks that test the same in the same way, on all hosts.
 	fingerprint string
+	// listeners are those of this host that it tests; see [config.Config.TestedListeners].
+	listeners []string
 }
 
 // address returns the virtual IP for which 127.0.0.1 stands.
@@ -40,7 +42,7 @@ func checksOf(cfg *config.Config) map[string]clientCheck {
 		if d.ClientCheck == nil {
 			continue
 		}
-		c := clientCheck{duty: d, timeout: min(max(timeouts[d.Name], minTimeout), maxTimeout)}
+		c := clientCheck{duty: d, timeout: min(max(timeouts[d.Name], minTimeout), maxTimeout), listeners: cfg.TestedListeners(d)}
 		sum := sha256.Sum256([]byte(c.address().String() + " " + d.ClientCheck.String()))
 		c.fingerprint = fmt.Sprintf("%x", sum[:4])
 		all[d.Name] = c

@@ -3,6 +3,7 @@ package clientcheck
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,6 +38,10 @@ type Options struct {
 	// whether the testers get the service here nevertheless.
 	IsFailing  func(alias string) bool
 	SetReached func(alias string, reached bool)
+	// IsListenerDown reports whether a listener of this host has that state.
+	IsListenerDown func(name string) bool
+	// WhyUnbound returns why nothing listens at the port that the client check of an alias tests, if this host can prove it.
+	WhyUnbound func(config.Duty) problem.Faults
 	// Changed is set when a problem has begun or ended.
 	Changed wake.Signal
 }
@@ -240,7 +245,7 @@ func (o *Observer) judge() (hasChecks bool) {
 		if w.proves(c.fingerprint) {
 			o.State.NoteProvenCheck(alias, c.fingerprint)
 		}
-		if w.judge(c, recall(o.State, c), time.Now()) {
+		if w.judge(c, recall(o.State, c), o.inside(c, w), time.Now()) {
 			o.announce(alias, w.expected, len(w.problems) > 0)
 		}
 		if !w.keepsVerdict() {
@@ -248,6 +253,16 @@ func (o *Observer) judge() (hasChecks bool) {
 		}
 	}
 	return len(o.checks) > 0
+}
+
+// inside returns what this host knows of the port that a check tests. It looks at sockets only while a test fails.
+func (o *Observer) inside(c clientCheck, w *watch) (in inside) {
+	works := func(listener string) bool { return !o.IsListenerDown(listener) }
+	in.listenerDown = len(c.listeners) > 0 && !slices.ContainsFunc(c.listeners, works)
+	if w.hasFailure() {
+		in.unbound = o.WhyUnbound(c.duty)
+	}
+	return in
 }
 
 // announce tells other parts that the problems of a watch have changed.

@@ -42,13 +42,19 @@ type reply struct {
 	at time.Time
 }
 
+// inside is what the active host itself knows of the port that is tested.
+type inside struct {
+	listenerDown bool
+	unbound      problem.Faults
+}
+
 // newWatch returns a watch with the verdict that the host remembers. The host has not served before since.
 func newWatch(c clientCheck, expected expectation, m memory, since time.Time) *watch {
 	w := &watch{
 		series: uint16(rand.Uint32()), replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{},
 		expected: expected, judged: since, confirmed: since, failed: since,
 	}
-	w.judge(c, m, since)
+	w.judge(c, m, inside{}, since)
 	return w
 }
 
@@ -74,10 +80,21 @@ func (w *watch) proves(fingerprint string) bool {
 	return false
 }
 
+// hasFailure reports whether the latest test of any tester has failed.
+func (w *watch) hasFailure() bool {
+	for _, r := range w.replies {
+		if r.Failures > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // judge updates the problems, and reports whether one has begun or ended.
-func (w *watch) judge(c clientCheck, m memory, now time.Time) (changed bool) {
+func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (changed bool) {
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
 	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address(), RunsProgram: c.duty.ClientCheck.RunsProgram()}
+	tested.ListenerDown, tested.Unbound = in.listenerDown && m.proven == c.fingerprint, in.unbound
 	if now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.state
 	}
@@ -105,7 +122,7 @@ func (w *watch) failures(tested availability.ClientCheck, now time.Time) []probl
 	found := tested.Problems()
 	for i, p := range found {
 		found[i].Since = w.beginning(p)
-		if p.Harm() != problem.Harmless && p.Code != problem.StillUnreached.Code {
+		if p.Harm() != problem.Harmless && !isUntested(p) {
 			w.confirmed = now
 		}
 	}
@@ -132,9 +149,8 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 	if i := slices.IndexFunc(w.problems, func(known problem.Problem) bool { return isSame(known, p) }); i >= 0 {
 		return w.problems[i].Since
 	}
-	isRemembered := p.Code == problem.StillUnreached.Code
 	replaces := slices.ContainsFunc(w.problems, func(known problem.Problem) bool { return known.Code != problem.FailsAtTimes.Code })
-	if isRemembered || replaces && p.Since.Before(w.judged) {
+	if isUntested(p) || replaces && p.Since.Before(w.judged) {
 		return w.judged
 	}
 	return p.Since
@@ -151,6 +167,11 @@ func (w *watch) verdict(now time.Time) verdict {
 		}
 	}
 	return verdict{}
+}
+
+// isUntested reports whether a problem rests on no present test.
+func isUntested(p problem.Problem) bool {
+	return p.Code == problem.StillUnreached.Code || p.Code == problem.TestedListenerDown.Code
 }
 
 func isSame(a, b problem.Problem) bool { return a.Key() == b.Key() }

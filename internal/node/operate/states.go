@@ -94,6 +94,14 @@ func (c *Commands) stillLasting() []availability.Period {
 	})
 }
 
+// IsListenerDown reports whether a listener of this host was down at the latest look.
+func (c *Commands) IsListenerDown(name string) bool {
+	lasting := c.lasting.Load()
+	return lasting != nil && slices.ContainsFunc(*lasting, func(p availability.Period) bool {
+		return p.Kind == availability.Listener && p.Name == name && p.State == availability.Down
+	})
+}
+
 // withListenersNow replaces the periods of listeners by those of a look that is not stored. Between two looks, a new state would
 // otherwise date from the first failure of a backend, without the doubts that [journal.States] has about that.
 func (c *Commands) withListenersNow(lasting []availability.Period) []availability.Period {
