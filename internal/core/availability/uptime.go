@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// HandOver is the longest time between two periods of different hosts that are parts of one.
+const HandOver = 2 * time.Second
+
 // Period is a time in which a subject had one state.
 type Period struct {
 	Subject

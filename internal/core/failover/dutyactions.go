@@ -263,7 +263,7 @@ func (d *dutyStep) mayFinish() bool {
 	hasTime := d.isRunning() && !d.Interrupted && d.now.Sub(d.RunningSince) < d.rule.ActivateTimeout
 	couldServe := d.at.Healthy && d.at.Obstacle == "" && d.at.Unreachable == ""
 	relievable := d.rule.Relief && d.Phase == Active
-	return hasTime && couldServe && !relievable
+	return hasTime && couldServe && !d.at.Drained && !relievable
 }
 
 // reassert repairs what another active node did, once it has released the duty: its on-activate may

@@ -10,10 +10,10 @@ import (
 func TestAwaitedHosts(t *testing.T) {
 	a, b, c := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("10.0.0.3")
 	for want, summary := range map[string]Summary{
-		"Bring b or c back: start or repair that host":  {Missing: []netip.Addr{b, c}},
-		"Bring b and c back: start or repair each host": {Missing: []netip.Addr{a}, Unheard: []netip.Addr{b, c}},
-		"Bring c back: start or repair that host":       {Missing: []netip.Addr{b}, Unheard: []netip.Addr{c}},
-		"the data of db on a may lack transactions":     {Missing: []netip.Addr{a}},
+		"Bring b or c back: start or repair that host": {Missing: []netip.Addr{b, c}},
+		"Bring b and c back: start or repair the host": {Missing: []netip.Addr{a}, Unheard: []netip.Addr{b, c}},
+		"Bring c back: start or repair the host":       {Missing: []netip.Addr{b}, Unheard: []netip.Addr{c}},
+		"the data of db on a may lack transactions":    {Missing: []netip.Addr{a}},
 	} {
 		summary.Role = RoleTakingOver
 		hosts := Hosts{{Name: "a", Address: a, Summary: summary}, {Name: "b", Address: b}, {Name: "c", Address: c}}

@@ -35,13 +35,13 @@ var (
 		Remedy: "Bring {missing} back: start or repair that host, its daemon and its database server. The takeover then goes on with its data. " +
 			"If {missing} cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
-	awaitsAllData = awaitsData.If("it needs each of several hosts", problem.Row{
-		Remedy: "Bring {missing} back: start or repair each host, its daemon and its database server. Then the one with the newest data takes over. " +
-			"If one cannot be repaired, run on {best}: mrkmctl accept-loss {alias}. {loss}",
+	awaitsAllData = awaitsData.If("the server with the newest data has restarted, as Redis", problem.Row{
+		Remedy: "Bring {missing} back: start or repair the host, its daemon and its database server. When all data hosts respond, the one with the newest data takes over. " +
+			"To go on before that, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
 	doubtsOwnData = awaitsData.If("only the data of the host that takes over are in doubt", problem.Row{
 		Title:  "the data of {alias} on {best} may lack transactions, and no other host is known to have them",
-		Remedy: "Bring back the data that have them, if you can. To go on with what is there, run on {best}: mrkmctl accept-loss {alias}. {loss}",
+		Remedy: "If a data host or its server is away, bring it back first. To go on with what is there, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
 	awaitsPromotion = Define[choice](problem.Row{
 		Code: "awaits-promotion", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
@@ -205,7 +205,7 @@ func (hosts Hosts) waitingTakeover(alias string) (all List) {
 	row := awaitsData
 	if len(awaited) == 0 {
 		row = doubtsOwnData
-	} else if len(best.Summary.Unheard) > 1 {
+	} else if len(best.Summary.Unheard) > 0 {
 		row = awaitsAllData
 	}
 	return List{row.With(wait{

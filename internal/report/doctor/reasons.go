@@ -33,7 +33,7 @@ func causeOfOutage(s roster.Service, began time.Time, impacts []impact) *fault {
 		return nil
 	}
 	stopped := s.Select(func(c roster.Candidate) bool {
-		return c.Status == catalog.Left && began.Sub(c.Since) <= handOver && c.Since.Sub(began) <= stopTakes
+		return c.Status == catalog.Left && began.Sub(c.Since) <= availability.HandOver && c.Since.Sub(began) <= stopTakes
 	})
 	return cmp.Or(on(addresses(stopped)...), on(addresses(s.Candidates)...))
 }
@@ -82,7 +82,7 @@ func (x *search) noteRemovals(s Service) {
 		}
 	}
 	for _, c := range s.Candidates {
-		if c.Status == catalog.Removed && !c.Replaced && lastLoss.Sub(c.Since) <= handOver {
+		if c.Status == catalog.Removed && !c.Replaced && lastLoss.Sub(c.Since) <= availability.HandOver {
 			p := problem.ServerRemoved.With(problem.Removal{Alias: s.Name, Name: c.Label(), Address: c.Address, Since: c.Since})
 			f := &fault{Problem: p, prolonged: []string{s.Name}}
 			f.harm(subject)

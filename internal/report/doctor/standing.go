@@ -116,9 +116,6 @@ func (x *search) shortenOutages() {
 	}
 }
 
-// handOver is the longest time between the parts of one outage on two hosts.
-const handOver = 2 * time.Second
-
 // extendAcrossHosts dates an outage or a degraded time from its beginning on an earlier active host.
 func (x *search) extendAcrossHosts() {
 	var ended []availability.Period
@@ -128,7 +125,7 @@ func (x *search) extendAcrossHosts() {
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {
 		s := x.standings[p.Subject]
-		if s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= handOver {
+		if s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
 			x.standings[p.Subject] = datedBy(s, p)
 		}
 	}

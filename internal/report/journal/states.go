@@ -143,7 +143,8 @@ func (s *States) Update(look Look) []Entry {
 			standing.Since, c.cause.NoticedLate, c.cause.BeginsEarly = time.Time{}, false, false
 		}
 		if standing.Vacant && s.wasServedSince(standing) {
-			standing.Since, standing.OrEarlier = time.Time{}, false
+			mayHaveDiedTogether := len(look.Silent) > len(s.silent)
+			standing.Since, standing.OrEarlier = time.Time{}, standing.OrEarlier && mayHaveDiedTogether
 		}
 		failed, checkFailed := s.newFailure(standing, look)
 		if checkFailed {

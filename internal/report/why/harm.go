@@ -33,7 +33,8 @@ func (t *timeline) localHarms(alias string) (all []*record) {
 }
 
 // harmIncidents returns one incident for the harms with one cause that began together, or kept returning.
-// A harm that goes on without a pause stays one incident, whatever its cause and its host become.
+// A harm of one subject that goes on without a pause stays one incident, whatever its cause and its host become.
+// Several subjects have one length, so a cause that may harm only some of them begins another incident.
 func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*Incident) {
 	slices.SortStableFunc(harms, func(a, b *record) int { return a.from.Compare(b.from) })
 	var groups []*harmGroup
@@ -78,7 +79,7 @@ func (r *record) continues(before *record) bool {
 	if before == nil || before.state != r.state {
 		return false
 	}
-	isHandedOver := before.event.Node != r.event.Node && r.from.Sub(before.to).Abs() < lookDelay
+	isHandedOver := before.event.Node != r.event.Node && r.from.Sub(before.to).Abs() <= availability.HandOver
 	return isHandedOver || before.to.Equal(r.from)
 }
 

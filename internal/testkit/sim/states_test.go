@@ -415,11 +415,11 @@ func TestNameLosesItsHosts(t *testing.T) {
 	fails, dies := func(c *sim.Cluster) { c.Hosts[0].Break() }, func(c *sim.Cluster) { c.Hosts[1].Kill() }
 	for name, story := range map[string]struct {
 		first, last func(*sim.Cluster)
-		headline    string
+		isLate      bool
 	}{
-		"the last one dies":  {fails, dies, "DOWN for at least 1"},
-		"the last one fails": {dies, fails, "DOWN for 2"},
-		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }, "DOWN for 2"},
+		"the last one dies":  {fails, dies, true},
+		"the last one fails": {dies, fails, false},
+		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -433,9 +433,13 @@ func TestNameLosesItsHosts(t *testing.T) {
 				time.Sleep(time.Minute)
 				story.first(c)
 				time.Sleep(20 * time.Second)
+				began := time.Now()
 				story.last(c)
-				time.Sleep(21 * time.Second)
-				wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), story.headline)
+				time.Sleep(20 * time.Second)
+				v := c.Hosts[2].Core().Assess(t.Context()).Verdict()
+				if v.State != availability.Down || v.Since.Sub(began).Abs() > 5*time.Second || v.OrEarlier != story.isLate {
+					t.Errorf("20 s after the last host: %s", v.Headline(time.Now()))
+				}
 			})
 		})
 	}
