@@ -143,6 +143,7 @@ func (cp *copier) startLoose(ctx context.Context) (*session, error) {
 	}
 	defer cp.dir.Remove(cp.looseOptionFile())
 	server := append([]string{cp.install.program}, args...)
+	cp.process.service().NoteStart()
 	if err := errors.Join(cp.process.kill(), cp.process.detachedCommand(ctx, server).Run()); err != nil {
 		return nil, err
 	}

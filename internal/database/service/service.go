@@ -48,6 +48,8 @@ type LogPosition struct {
 	owner datadir.Owner
 	log   func() []string
 	sizes map[string]int64
+	// connected reports that the server has accepted a connection since then. So a start has not failed.
+	connected bool
 }
 
 // LogPositionNow returns the present position in the log.
@@ -74,7 +76,7 @@ const (
 func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	*s.LastStart = *LogPositionNow(s.Owner, s.Log)
+	s.NoteStart()
 	cmd := s.command(ctx)
 	// The command can block until the server accepts connections. Start does not wait for that.
 	ended := make(chan error, 1)
@@ -108,6 +110,9 @@ func (s Service) Start(ctx context.Context, background *sync.WaitGroup) error {
 	}
 }
 
+// NoteStart makes what follows the last start, for a caller that starts the server in its own way.
+func (s Service) NoteStart() { *s.LastStart = *LogPositionNow(s.Owner, s.Log) }
+
 func (s Service) command(ctx context.Context) *exec.Cmd {
 	var cmd *exec.Cmd
 	if systemd.Runs() {
@@ -125,9 +130,12 @@ func Connect[C any](ctx context.Context, s Service, connect func(context.Context
 	for {
 		c, err := connect(ctx)
 		if err == nil {
+			s.LastStart.connected = true
 			return c, nil
 		}
-		if _, running := s.Process(); !running {
+		if _, running := s.Process(); !running && s.LastStart.connected { // as in a restart by an operator
+			return c, errors.New(s.Name + " has ended")
+		} else if !running {
 			return c, s.Failure("it has ended right after its start")
 		}
 		select {

@@ -46,3 +46,25 @@ func TestStart(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A server that has accepted a connection has started, whatever ends it later.
+func TestConnectToEndedServer(t *testing.T) {
+	s := Service{
+		Name: "the server", LastStart: &LogPosition{}, Log: func() []string { return nil }, Explain: func([]byte) string { return "" },
+		Process: func() (int, bool) { return 0, false },
+	}
+	connect := func(result error) string {
+		_, err := Connect(t.Context(), s, func(context.Context) (int, error) { return 0, result })
+		return fmt.Sprint(err)
+	}
+	for range 2 {
+		s.NoteStart()
+		if got := connect(syscall.ECONNREFUSED); !strings.HasPrefix(got, "the server does not start") {
+			t.Errorf("before any connection: %s", got)
+		}
+		connect(nil)
+		if got := connect(syscall.ECONNREFUSED); got != "the server has ended" {
+			t.Errorf("after a connection: %s", got)
+		}
+	}
+}
