@@ -94,7 +94,8 @@ type Status struct {
 	// reason.
 	Silence problem.Faults
 	// Unready is why a promotion would probably fail. The driver checks this on a replica, so that
-	// operators learn of it before a takeover.
+	// operators learn of it before a takeover. On a primary it decides nothing: there, a first fault
+	// with [problem.Fault.Clients] is why clients cannot connect.
 	Unready problem.Faults
 	// NoWrites is why a primary refuses the writes of clients. It is only for operators. A replica
 	// that would refuse writes is Unready.

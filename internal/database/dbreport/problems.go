@@ -386,11 +386,19 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(d.NoWrites != "", d.noWritesProblem(alias))
 	all.Add(d.Unwritable && d.NoWrites == "", h.unwritableProblem(alias))
 	if d.ShutsOut.Any() {
-		p := shutOut.With(detail(d.ShutsOut.String())).Because(d.ShutsOut)
-		p.Clients = d.ShutsOut[0].Clients
-		all = append(all, p)
+		all = append(all, d.shutOutProblem(alias))
 	}
 	return all
+}
+
+// shutOutProblem has the harm of its first fault. If no client gets in, that is why client checks fail.
+func (d Summary) shutOutProblem(alias string) problem.Problem {
+	p := shutOut.With(detailOf(alias)(d.ShutsOut.String())).Because(d.ShutsOut)
+	p.Clients = d.ShutsOut[0].Clients
+	if p.Clients == problem.AllClients {
+		p.Explains = slices.Concat(p.Explains, problem.OfClientChecks)
+	}
+	return p
 }
 
 // noWritesProblem harms all clients, unless its fault knows better.

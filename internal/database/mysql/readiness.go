@@ -92,6 +92,19 @@ func (rd *readiness) checkSkipOptions(ctx context.Context, c *session) (problem.
 	return append(all, skipsNetworking.With(server)...), nil
 }
 
+// checkPrimaryPort returns why no client reaches a primary that reports this port, or nil.
+func (rd *readiness) checkPrimaryPort(ctx context.Context, c *session, port string) (problem.Faults, error) {
+	if port != "0" {
+		return nil, nil
+	}
+	skipped, err := rd.checkSkipOptions(ctx, c)
+	if err != nil || !skipped.Any() {
+		return nil, err
+	}
+	skipped[0].Clients = problem.AllClients
+	return skipped, nil
+}
+
 // checkLogins returns a fault if the server accepts neither clients nor replicas.
 func (rd *readiness) checkLogins(ctx context.Context, c *session) (problem.Faults, error) {
 	if found, err := rd.checkInitConnect(ctx, c); err != nil || found.Any() {

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -63,6 +64,21 @@ func TestSkipOptions(t *testing.T) {
 		t.Errorf("a replica of that server returns %v", err)
 	}
 
+	t.Log("as the primary, it shuts out all clients")
+	promote := func(timeline uint64) problem.Faults {
+		t.Helper()
+		_, halted := s.HaltReplication(t.Context())
+		promoted := s.Promote(t.Context(), timeline, database.SyncGroup{Hosts: []netip.Addr{s.Self}})
+		st, err := s.Poll(t.Context())
+		if err := errors.Join(halted, promoted, err); err != nil || !st.Writable {
+			t.Fatalf("it is no primary: %v", err)
+		}
+		return st.Unready
+	}
+	if got := promote(2); !skipsNetworking.In(got) || got[0].Clients != problem.AllClients {
+		t.Errorf("the primary reports %+v", got)
+	}
+
 	t.Log("the remedy")
 	restart("")
 	if err := needs.Poll(func() error {
@@ -72,5 +88,8 @@ func TestSkipOptions(t *testing.T) {
 		return nil
 	}); err != nil {
 		t.Fatal(err)
+	}
+	if got := promote(3); got.Any() {
+		t.Errorf("the repaired primary reports %q", got.String())
 	}
 }

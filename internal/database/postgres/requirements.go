@@ -187,6 +187,24 @@ func (has readings) mistakes(guards ...guard) (all problem.Faults) {
 	return all
 }
 
+// closedPort returns a fault if the server accepts no TCP connection. A list of addresses proves
+// nothing: it can have names, and a pooler can serve the virtual IP.
+func (has readings) closedPort() problem.Faults {
+	if has["listen_addresses"] != "" {
+		return nil
+	}
+	found := fault.WrongSetting.With(fault.Setting{
+		Name:   "listen_addresses",
+		Value:  "''",
+		Wanted: "'*'",
+		File:   "the configuration, or with ALTER SYSTEM if that has set it",
+		Effect: "no client and no replica can connect over TCP",
+		Apply:  "restart PostgreSQL",
+	})
+	found[0].Clients = problem.AllClients
+	return found
+}
+
 // wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes
 // with its value there and its file.
 func (c *session) wrongSettings(ctx context.Context, g guard) (wrong []requirement, found []dbreport.Setting, err error) {

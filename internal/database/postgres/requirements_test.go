@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -82,5 +83,23 @@ func TestReady(t *testing.T) {
 	want := fmt.Sprintf("[full_page_writes = off (%s) synchronous_commit = remote_write (%[1]s)]", s.data.autoConf())
 	if x, err := s.Examine(t.Context()); err != nil || x.Durable || fmt.Sprint(x.Unsafe) != want {
 		t.Errorf("--doctor says %+v, %v", x, err)
+	}
+}
+
+// TestClosedPort: only a primary without any address is proved to shut out its clients.
+func TestClosedPort(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	for _, addresses := range []string{"", "localhost"} {
+		_, altered := s.SQL(t.Context(), "ALTER SYSTEM SET listen_addresses = "+quote(addresses))
+		_, restarted := s.install.run(t.Context(), "pg_ctl", "restart", "-w", "-D", s.install.config, "-l", "/dev/null")
+		s.poll.closeConn()
+		st, err := s.Poll(t.Context())
+		if err := errors.Join(altered, restarted, err); err != nil || !st.Writable {
+			t.Fatalf("it is no primary: %v", err)
+		}
+		if shutsOut := st.Unready.Any() && st.Unready[0].Clients == problem.AllClients; shutsOut != (addresses == "") {
+			t.Errorf("with %q, it reports %+v", addresses, st.Unready)
+		}
 	}
 }
