@@ -3,7 +3,16 @@ package redis
 import (
 	"context"
 	"fmt"
+	"io"
+	"os"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
 	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/service"
@@ -12,7 +21,7 @@ import (
 )
 
 // This file finds out why the server does not start. Redis reports a wrong configuration, and a directory that
-// it cannot enter, before it opens its log. So only systemd knows of that.
+// it cannot enter, before it opens its log. So only systemd knows of that. All later errors are in the log.
 
 // unitReader is the part of [systemd.Client] that a startWatch needs.
 type unitReader interface {
@@ -38,7 +47,7 @@ func (w *startWatch) lastFaults() problem.Faults {
 // forget also discards the result of a look that is under way.
 func (w *startWatch) forget() { w.faults.Store(new(problem.Faults)) }
 
-// look examines the unit of a server that does not run. It does not wait for the journal, whose disk can hang.
+// look examines the unit of a server that does not run. It does not wait for the log or the journal, whose disks can hang.
 func (w *startWatch) look(ctx context.Context, name string, s settings) {
 	before := w.faults.Load()
 	units, err := w.systemd.Show(ctx, name)
@@ -56,10 +65,71 @@ func (w *startWatch) look(ctx context.Context, name string, s settings) {
 	go func() {
 		defer w.reading.Store(false)
 		failure := failedStart{Unit: shell.Word(name), Log: shownPath(s.logFile, "its log")}
-		// The line can quote a password, so it only chooses among known words.
-		if known := service.SystemError(w.systemd.LastLine(context.WithoutCancel(ctx), unit)); known != "" {
-			failure.Hint = fmt.Sprintf(" (%s)", known)
+		reason := lastErrors(logSince(s, unit.FailedAt), unit.FailedPID)
+		if reason == "" { // the line of the journal can quote a password, so it only chooses among known words
+			reason = service.SystemError(w.systemd.LastLine(context.WithoutCancel(ctx), unit))
+		}
+		if reason != "" {
+			failure.Hint = fmt.Sprintf(" (%s)", reason)
 		}
 		w.faults.CompareAndSwap(before, new(startFails.With(failure)))
 	}()
+}
+
+// logSince returns the end of the log, or "" if nothing was written to it since a time of CLOCK_MONOTONIC.
+// After a boot, a start that logs nothing can have the process ID of the last one in the log.
+func logSince(s settings, began time.Duration) string {
+	const fileTimeLag = time.Second // the times of files come from a coarser clock
+	var now unix.Timespec
+	if !path.IsAbs(s.logFile) || unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) != nil {
+		return ""
+	}
+	f, _, err := open(s.logFile, os.O_RDONLY, s.writers)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil || time.Since(info.ModTime()) > time.Duration(now.Nano())-began+fileTimeLag {
+		return ""
+	}
+	text, _ := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-maxCrashLog), maxCrashLog))
+	return string(text)
+}
+
+var (
+	// startLine matches a line of the log: its process, its level and its text. # is the level of errors.
+	startLine = regexp.MustCompile(`^(\d+):[CMS] .{0,30}? ([#*.-]) (.*)`)
+	// noError matches what a start that succeeds also logs at that level.
+	noError = regexp.MustCompile(`^(WARNING|Server initialized|Configuration loaded|\w+ version=)`)
+	// unsafeRest matches the rest of a line from where it quotes its input, which can be a password in
+	// a rule of the ACL, or is not printable.
+	unsafeRest = regexp.MustCompile(`(\B'|["\x60]|[^ -~]).*`)
+)
+
+// lastErrors returns the errors with which the last start of a process ends in a log, or "". Redis
+// logs the reason, and then what has failed because of it, and no line tells which is which. A server that has
+// accepted clients is not quoted: they can write to the log.
+func lastErrors(log string, pid int) string {
+	const maxLines, maxText = 4, 200
+	var last []string
+	isStarting := false
+	for line := range strings.Lines(log) {
+		match := startLine.FindStringSubmatch(line)
+		if match == nil || match[1] != strconv.Itoa(pid) {
+			continue
+		}
+		switch level, text := match[2], match[3]; {
+		case strings.HasPrefix(text, "oO0OoO0OoO0Oo"):
+			isStarting, last = true, nil
+		case strings.Contains(strings.ToLower(text), "ready to accept connections"):
+			isStarting, last = false, nil
+		case level != "#" || noError.MatchString(text):
+			last = nil
+		case isStarting:
+			text = unsafeRest.ReplaceAllString(text[:min(len(text), maxText)], "…")
+			last = append(last, strings.TrimRight(text, ". "))
+		}
+	}
+	return strings.Join(last[max(0, len(last)-maxLines):], "; ")
 }

@@ -2,9 +2,14 @@ package redis
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"murakumo/internal/host/systemd"
 )
@@ -53,4 +58,61 @@ func TestFailedStart(t *testing.T) {
 		f.lines <- "Permission denied"
 		want("")
 	})
+}
+
+// logOf returns lines of the log of a process.
+func logOf(pid string, lines ...string) (log string) {
+	for _, line := range lines {
+		log += pid + ":M 02 Jan 2026 03:04:05.678 " + line + "\n"
+	}
+	return log
+}
+
+func TestLastErrors(t *testing.T) {
+	const begins = "# oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo"
+	start := func(pid string, lines ...string) string {
+		return logOf(pid, begins, "# Configuration loaded", "# WARNING Memory overcommit must be enabled!") + logOf(pid, lines...)
+	}
+	for name, c := range map[string]struct{ log, want string }{
+		"newer data": {
+			start("7", "* Reading RDB base file on AOF loading...", "# Can't handle RDB format version 11", "# AOF loading aborted", "# Unrecoverable error"),
+			"Can't handle RDB format version 11; AOF loading aborted; Unrecoverable error",
+		},
+		"one error":         {start("7", "# Failed listening on port 6379 (TCP), aborting."), "Failed listening on port 6379 (TCP), aborting"},
+		"no error":          {start("7"), ""},
+		"another process":   {start("6", "# old"), ""},
+		"same process ID":   {start("7", "# old") + start("7"), ""},
+		"the next start":    {start("7", "# own") + start("8", "# next"), "own"},
+		"it went on":        {start("7", "# harmless", "* Loading RDB"), ""},
+		"clients were in":   {start("7", "* Ready to accept connections tcp", "# from a script"), ""},
+		"without its start": {logOf("7", "# from a script"), ""},
+		"a password":        {start("7", "# Error in applying operation '>it's secret': Syntax error"), "Error in applying operation …"},
+		"not printable":     {start("7", "# a\x1b[2J"), "a…"},
+	} {
+		if got := lastErrors(c.log, 7); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// TestLogSince: a log that is older than a start says nothing about it.
+func TestLogSince(t *testing.T) {
+	s := settings{logFile: filepath.Join(t.TempDir(), "redis.log")}
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
+		t.Fatal(err)
+	}
+	began := time.Duration(now.Nano())
+	if err := os.WriteFile(s.logFile, []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := logSince(s, began); got != "text" {
+		t.Errorf("got %q of a log that the start has written", got)
+	}
+	if err := os.Chtimes(s.logFile, time.Time{}, time.Now().Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	if got := logSince(s, began); got != "" {
+		t.Errorf("got %q of an older log", got)
+	}
 }

@@ -36,6 +36,8 @@ type Unit struct {
 	Awaits    string        // is for the result of [Client.Awaited]
 	Run       string        // identifies its present run, if it runs
 	FailedRun string        // identifies its last run, if that has ended with an error soon after its start
+	FailedPID int           // the main process of FailedRun
+	FailedAt  time.Duration // when FailedRun began, by CLOCK_MONOTONIC
 	Missing   string        // why it cannot be started here; "": it can
 	Enabled   bool          // it starts at boot
 	Restarts  int           // how often systemd has restarted it
@@ -46,7 +48,7 @@ type Unit struct {
 const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,UnitFileState,NRestarts," +
 	"InvocationID,ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,StopWhenUnneeded," +
 	"Type,RemainAfterExit,CollectMode,LazyUnmount,RefuseManualStart,RefuseManualStop,ControlGroup," +
-	"ExecMainCode,ExecMainStatus,ExecStartPre,ExecStart,ExecStartPost,ExecStop,ExecStopPost,ExecMount,ExecUnmount," +
+	"ExecMainPID,ExecMainCode,ExecMainStatus,ExecStartPre,ExecStart,ExecStartPost,ExecStop,ExecStopPost,ExecMount,ExecUnmount," +
 	"TimeoutStartUSec,TimeoutStopUSec,TimeoutUSec," +
 	"ConditionResult,ConditionTimestampMonotonic,AssertResult,AssertTimestampMonotonic," +
 	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic," +
@@ -68,6 +70,9 @@ func (s status) unit(name string) Unit {
 		u.Reason, u.FailedRun, u.Queued = s.reason(), p.failedRun(), p.isQueued()
 	} else {
 		u.Run = p["InvocationID"]
+	}
+	if u.FailedRun != "" {
+		u.FailedPID, u.FailedAt = p.number("ExecMainPID"), time.Duration(p.time("ExecMainStartTimestampMonotonic"))*time.Microsecond
 	}
 	return u
 }
