@@ -97,6 +97,9 @@ type Status struct {
 	// operators learn of it before a takeover. On a primary it decides nothing: there, a first fault
 	// with [problem.Fault.Clients] is why clients cannot connect.
 	Unready problem.Faults
+	// Withheld is why a replica holds back what it has received, at this moment. HaltReplication waits
+	// for that. It is only for operators.
+	Withheld problem.Faults
 	// NoWrites is why a primary refuses the writes of clients. It is only for operators. A replica
 	// that would refuse writes is Unready.
 	NoWrites problem.Faults

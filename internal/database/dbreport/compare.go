@@ -43,6 +43,12 @@ var (
 		Title:  "the data of {alias} on {best} may lack transactions, and no other host is known to have them",
 		Remedy: "If a data host or its server is away, bring it back first. To go on with what is there, run on {best}: mrkmctl accept-loss {alias}. {loss}",
 	})
+	awaitsApply = Define[problem.AliasDetail](problem.Row{
+		Code: "awaits-apply", Severity: problem.Warning, Effect: problem.Blocks,
+		Explains: []problem.Code{problem.Unready.Code, problem.Unfollowing.Code, problem.Behind.Code},
+		Title:    "the takeover of {alias} waits for the server on {host} to apply its log", Reason: "{detail}",
+		Remedy: "Look into the log of the database server there.",
+	})
 	awaitsPromotion = Define[choice](problem.Row{
 		Code: "awaits-promotion", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
 		Explains: []problem.Code{empty.Code, problem.Unfollowing.Code, problem.Behind.Code},
@@ -208,12 +214,15 @@ func (hosts Hosts) waitingTakeover(alias string) (all List) {
 	} else if len(best.Summary.Unheard) > 0 {
 		row = awaitsAllData
 	}
-	return List{row.With(wait{
+	for _, h := range hosts.at(awaited) {
+		all.Add(h.Summary.Faults.Withheld.Any(), h.Summary.applyProblem(alias).At(h.Address))
+	}
+	return append(all, row.With(wait{
 		Alias:   alias,
 		Missing: hosts.at(awaited).names(between),
 		Best:    best.Name,
 		Loss:    describeLoss(best.Summary.Newest, best.Summary.NewestIsBound, hosts.at(best.Summary.Missing)),
-	})}
+	}))
 }
 
 // at returns the hosts with these addresses. One that was removed has its address as its name.

@@ -365,12 +365,19 @@ func (h Host) roleProblems(alias string) List {
 		return List{starting.With(of)}
 	case d.ShutsDown != "":
 		return List{shutsDown.With(problem.AliasDetail{Alias: alias, Detail: d.ShutsDown, Since: d.ShutsDownSince})}
+	case d.Role == RoleTakingOver && d.Faults.Withheld.Any(): // only Compare knows whether a takeover needs another host
+		return List{d.applyProblem(alias)}
 	case d.Role == RolePrimary:
 		return h.primaryProblems(alias)
 	case d.Role.Is(RoleReplica, RoleHalted) && !d.Down: // the check of the alias reports a server that is down
 		return d.replicaProblems(alias)
 	}
 	return nil
+}
+
+// applyProblem returns the problem of a server whose withheld transactions a takeover needs.
+func (d Summary) applyProblem(alias string) problem.Problem {
+	return awaitsApply.With(detailOf(alias)(d.Faults.Withheld.String())).Because(d.Faults.Withheld)
 }
 
 func (h Host) primaryProblems(alias string) (all List) {

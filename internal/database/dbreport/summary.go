@@ -151,6 +151,8 @@ type SummaryFaults struct {
 	Unready   problem.Faults `json:"unready,omitempty"`
 	NoWrites  problem.Faults `json:"no_writes,omitempty"`
 	CopyError problem.Faults `json:"copy_error,omitempty"`
+	// Withheld is why a server that has to halt does not apply what it has received. It has no text field.
+	Withheld problem.Faults `json:"withheld,omitempty"`
 	// SyncGroup is why a primary could not change its sync group. It has no text field, and stays on its host.
 	SyncGroup problem.Faults `json:"-"`
 	// Silent is why a primary has not answered since SilentSince. It stays on its host, too.

@@ -35,6 +35,11 @@ var (
 		Reason: "PostgreSQL does not use its new settings",
 		Remedy: "Look for an error in postgresql.conf.",
 	})
+	applyDelayed = problem.DefineFault[problem.None](problem.FaultRow{
+		Code: "postgres-apply-delayed", Title: "a replica waits before it applies a commit",
+		Reason: "recovery_min_apply_delay holds back commits that it has received",
+		Remedy: "Set that to 0 there, and reload PostgreSQL: it then applies them at once.",
+	})
 	lowLimit = problem.DefineFault[limitValues](problem.FaultRow{
 		Code: "postgres-low-limit", Title: "a replica has a lower limit than its primary",
 		Reason: "{name} = {value}, but the primary has {primary}",

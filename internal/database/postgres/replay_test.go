@@ -114,6 +114,9 @@ func TestPositionAfterRestart(t *testing.T) {
 	if r, err := s.HaltReplication(short); err == nil {
 		t.Errorf("it reports %s, and has confirmed %s", lsn(r.Offset), lsn(own.Offset))
 	}
+	if st, err := s.Poll(t.Context()); err != nil || !applyDelayed.In(st.Withheld) {
+		t.Errorf("it does not say what the halt waits for: %v, %v", st.Withheld, err)
+	}
 	second.Must("ALTER SYSTEM SET recovery_min_apply_delay = 0", "SELECT pg_reload_conf()::text")
 	if r, err := s.HaltReplication(t.Context()); err != nil || r.Position != own.Position {
 		t.Errorf("it reports %s, %v, and has confirmed %s", lsn(r.Offset), err, lsn(own.Offset))

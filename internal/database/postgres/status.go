@@ -34,17 +34,18 @@ var statusQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::
  CASE WHEN pg_is_in_recovery() THEN extract(epoch FROM greatest(pg_last_xact_replay_timestamp(), (SELECT checkpoint_time FROM pg_control_checkpoint()))) ELSE 0 END::text,
  (SELECT concat(pid, ' ', extract(epoch FROM backend_start)) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
  CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
- ` + endedTransactions + `, ` + idsLeft + `, ` + requiredColumns()
+ ` + endedTransactions + `, ` + idsLeft + `,
+ EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryApplyDelay')::text, ` + requiredColumns()
 
 // read fills in the status of a running server, and returns the settings on which the promise
 // rests.
 func (sr *statusReader) read(ctx context.Context, c *session, st *database.Status) (readings, error) {
 	probes := sr.writes.endedProbes()
-	row, err := c.values(ctx, 13+len(requirements), statusQuery)
+	row, err := c.values(ctx, 14+len(requirements), statusQuery)
 	if err != nil {
 		return nil, err
 	}
-	has := readingsOf(row[13:])
+	has := readingsOf(row[14:])
 	st.Up = true
 	st.Writable = row[0] == "false"
 	st.SystemID = row[1]
@@ -69,6 +70,9 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		st.Replay = database.Replay{Received: st.Offset, Applied: end}
 		st.Unapplied = st.Offset - min(end, st.Offset)
 		st.Unready = exhaustedIDs(row[12])
+		if row[13] == "true" {
+			st.Withheld = applyDelayed.With(problem.None{})
+		}
 	}
 	if st.Writable {
 		st.NoWrites = exhaustedIDs(row[12])

@@ -72,6 +72,9 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 	if len(d.Missing) > 0 {
 		d.SetBack, d.Unheard = s.Wait.SetBack, s.Wait.Unheard
 	}
+	if s.Server.Up && s.Task.Kind == HaltingReplication {
+		d.Faults.Withheld = s.Server.Withheld
+	}
 	if d.Unready != "" {
 		d.Faults.Unready = s.Server.Unready
 	}
