@@ -38,6 +38,22 @@ func causeOfOutage(s roster.Service, began time.Time, impacts []impact) *fault {
 	return cmp.Or(on(addresses(stopped)...), on(addresses(s.Candidates)...))
 }
 
+// isAftermath reports whether a fault only says that the data of hosts differ, as they do after any outage of a database.
+func (f *fault) isAftermath() bool {
+	return f.Code == problem.CatchingUp.Code || f.Code == problem.Behind.Code
+}
+
+// behindAftermath returns what stops the host of such a fault, or one that takes over. Without that, it
+// returns nil while a host takes over, and else the fault itself.
+func behindAftermath(f *fault, starting []roster.Candidate, impacts []impact) *fault {
+	hosts := append(addresses(starting), f.Host)
+	cause := worstFault(impacts, func(e effect) bool { return e.Effect == problem.Stops && slices.Contains(hosts, e.host) })
+	if len(starting) > 0 {
+		return cause
+	}
+	return cmp.Or(cause, f)
+}
+
 // waysOut has the faults that one command ends, with their remedies in an outage that they prolong.
 var waysOut = map[problem.Code]*problem.Row{
 	problem.Drained.Code:  &problem.DrainProlongs.Row,

@@ -117,6 +117,9 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	case standing.Vacant:
 		starting := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting })
 		f := cmp.Or(blocker, causeOfOutage(s, standing.Since, impacts))
+		if f != nil && f.isAftermath() {
+			f = behindAftermath(f, starting, impacts)
+		}
 		if f != nil {
 			f.down = append(f.down, s.Name)
 			f.unheard = f.unheard || standing.State == availability.Unknown
