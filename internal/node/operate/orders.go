@@ -383,7 +383,7 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 	}
 	step := append([]control.Step{{Alias: o.Alias, Text: text}}, notReached...)
 	if !r.End {
-		step = append(step, c.stillTended(ctx, o.Alias)...)
+		step = slices.Concat(step, c.keptDown(o.Alias), c.stillTended(ctx, o.Alias))
 	}
 	if o.DryRun {
 		return step, nil
@@ -400,6 +400,17 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 		err = errors.Join(err, errors.New("the command has taken effect on the other hosts only; run it again when all respond"))
 	}
 	return step, err
+}
+
+// keptDown returns a step for each service that a freeze would leave without a working host. An empty alias stands for all.
+func (c *Commands) keptDown(alias string) (steps []control.Step) {
+	for _, s := range roster.Services(c.View(), nil) {
+		if (alias == "" || alias == s.Name) && s.HasDuty() && !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves) {
+			text := "NO HOST SERVES IT NOW, and none takes over until you run: mrkmctl unfreeze " + string(shell.Word(cmp.Or(alias, "all")))
+			steps = append(steps, control.Step{Alias: s.Name, Text: text})
+		}
+	}
+	return steps
 }
 
 // notReached returns a step that names the dead and stopped hosts, if there are any. Each host stores

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -469,5 +470,26 @@ func TestOrdersNameTheirHost(t *testing.T) {
 		c.Hosts[2].Start()
 		time.Sleep(10 * time.Second)
 		return c.Hosts[1]
+	})
+}
+
+// TestFreezeOfServiceThatIsDown: the operator hears that the order prolongs the outage.
+func TestFreezeOfServiceThatIsDown(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		reply := func() string {
+			steps, err := c.Hosts[0].Core().Order(t.Context(), control.Order{Action: control.Freeze, DryRun: true})
+			return fmt.Sprint(steps, err)
+		}
+		wantWords(t, reply(), "no automatic changes", "!NO HOST")
+		for _, h := range c.Hosts {
+			h.Break()
+		}
+		time.Sleep(10 * time.Second)
+		wantWords(t, reply(), "NO HOST SERVES IT NOW, and none takes over until you run: mrkmctl unfreeze all")
+		c.Hosts[0].Mend()
+		time.Sleep(10 * time.Second)
+		c.Hosts[1].Mend()
+		c.Hosts[2].Mend()
+		return c.Hosts[0]
 	})
 }
