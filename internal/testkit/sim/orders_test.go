@@ -485,7 +485,7 @@ func TestFreezeOfServiceThatIsDown(t *testing.T) {
 			h.Break()
 		}
 		time.Sleep(10 * time.Second)
-		wantWords(t, reply(), "NO HOST SERVES IT NOW, and none takes over until you run: mrkmctl unfreeze all")
+		wantWords(t, reply(), "NO HOST SERVES IT NOW, and no standby takes over until you run: mrkmctl unfreeze all")
 		c.Hosts[0].Mend()
 		time.Sleep(10 * time.Second)
 		c.Hosts[1].Mend()
