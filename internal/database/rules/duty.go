@@ -26,6 +26,8 @@ type DutyState struct {
 	TakeoverFailed bool
 	// MissedHost reports that a takeover of a volatile server has waited while a data host was away.
 	MissedHost bool
+	// DeferredTo reports that, in this step, another host has left the takeover to this one.
+	DeferredTo bool
 	// RetakenToken is the latest token for which Retake was emitted.
 	RetakenToken uint64
 }
@@ -86,7 +88,7 @@ func (s *step) takeFailed(ev TakeFailed) {
 func (s *step) conclude() {
 	s.retryAfterOutage()
 	s.forgiveIfRepaired()
-	s.forgiveIfHostsAreBack()
+	s.forgiveIfNeeded()
 	s.endNeedlessOrders()
 	s.trackStream()
 	s.trackKnownSyncGroup()
@@ -133,10 +135,13 @@ func (s *step) forgiveIfRepaired() {
 	}
 }
 
-// forgiveIfHostsAreBack gives a host that has waited in vain another attempt, once all data hosts are
-// back. Its volatile data may be the newest. No other host can fetch them, so each would fail in turn.
-func (s *step) forgiveIfHostsAreBack() {
-	if s.Duty.TakeoverFailed && s.Duty.MissedHost && s.Phase != TakingOver && !s.isHostAway() {
+// forgiveIfNeeded gives a host another attempt if the others cannot fetch its data, and would fail in
+// turn: when one of them defers to it, or when all are back for which it has waited in vain. Each
+// deferral takes an attempt of a host that is not forgiven for it, so the pauses of the duty remain.
+func (s *step) forgiveIfNeeded() {
+	isNeeded := s.Duty.DeferredTo || s.Duty.MissedHost && !s.isHostAway()
+	s.Duty.DeferredTo = false
+	if s.Duty.TakeoverFailed && isNeeded && s.Phase != TakingOver {
 		s.Duty.TakeoverFailed = false
 		s.Duty.MissedHost = false
 		s.emit(Forgive{})

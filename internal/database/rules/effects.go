@@ -22,6 +22,8 @@ type (
 		Token    uint64
 		SystemID string
 		Lineage  Lineage
+		// Defers reports that the takeover has just ended, because that host has newer data.
+		Defers bool
 	}
 	// SendPosition responds to HaltRequested.
 	SendPosition struct {

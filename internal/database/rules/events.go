@@ -73,6 +73,7 @@ type (
 		// Lineage has the promotions that the requesting host knows. The local server can have
 		// replicated a promotion that its daemon has not heard of, and that the arbiter has lost.
 		Lineage Lineage
+		Defers  bool // see HaltAndReport
 	}
 	// PositionReceived is another host's response to HaltAndReport.
 	PositionReceived struct {

@@ -34,6 +34,7 @@ func (s *step) haltAndReport(ev HaltRequested) {
 	}
 	s.Process.Fence = ev.Token
 	s.Data.SystemID = ev.SystemID
+	s.Duty.DeferredTo = ev.Defers
 	if s.Data.ReplicationHalted {
 		s.dropTask() // a topology or a primary that it is about to return may be outdated
 		s.sendPosition(ev.Request, s.ownReport())

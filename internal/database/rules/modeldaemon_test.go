@@ -155,7 +155,7 @@ func (m *model) errand(i int) {
 	}
 	switch e := e.(type) {
 	case HaltAndReport:
-		tell(modelserver.HostOf(e.Host), HaltRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage})
+		tell(modelserver.HostOf(e.Host), HaltRequested{Request: e.Token<<8 | uint64(i), Token: e.Token, SystemID: e.SystemID, Lineage: e.Lineage, Defers: e.Defers})
 	case SendPosition:
 		tell(int(e.Request&0xff), PositionReceived{Host: modelserver.Addr(i), Token: e.Request >> 8, PositionReport: e.PositionReport})
 	case SendProgress:

@@ -22,14 +22,24 @@ func (s *step) haltOtherHosts() {
 	s.Takeover.RequestedAt = s.now
 	for _, p := range s.otherHosts() {
 		if !s.hasIntactData(p.Host) {
-			s.emit(HaltAndReport{
-				Host:     p.Host,
-				Token:    s.Lease.Token,
-				SystemID: s.Data.SystemID,
-				Lineage:  s.Data.Watermark.Lineage,
-			})
+			s.emit(s.haltRequest(p.Host))
 		}
 	}
+}
+
+func (s *step) haltRequest(host netip.Addr) HaltAndReport {
+	return HaltAndReport{Host: host, Token: s.Lease.Token, SystemID: s.Data.SystemID, Lineage: s.Data.Watermark.Lineage}
+}
+
+// deferToNewestHost ends a takeover that cannot get the newer data of another host, and tells that
+// host. Only a higher position counts, so that two hosts never hand the turn back and forth.
+func (s *step) deferToNewestHost(err error) {
+	if best, found := s.bestSource(s.reportsToUse()); found && best.Position.Compare(s.Data.HaltedAt.Position) > 0 {
+		request := s.haltRequest(best.Host)
+		request.Defers = true
+		s.emit(request)
+	}
+	s.abortTakeover(err)
 }
 
 // positionReceived records the report of another host, if it belongs to the current takeover.

@@ -222,7 +222,7 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 		s.halted(ev)
 	case Fetching:
 		if ev.Err != nil {
-			s.abortTakeover(fmt.Errorf("this host lacks transactions and cannot fetch them: %w", ev.Err))
+			s.deferToNewestHost(fmt.Errorf("this host lacks transactions and cannot fetch them: %w", ev.Err))
 			return
 		}
 		s.halted(ev)

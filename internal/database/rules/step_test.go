@@ -135,7 +135,7 @@ func TestNewestDataAreFetched(t *testing.T) {
 	t.Log("a host whose history was given up lets the other one go first")
 	n = taking(t, three)
 	n.step(PositionReceived{addrOf(1), 7, reportOf(4, 120, database.Position{Timeline: 3, Offset: 50})})
-	n.expect("Outcome", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+	n.expect("HaltAndReport Outcome", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
 }
 
 // Two hosts have more than this one. The longer log ends with transactions that were given up.

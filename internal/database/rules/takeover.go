@@ -183,7 +183,7 @@ func (s *step) fetchOrPromote() {
 		s.storePromotion(reports)
 	case best.Timeline > own.Timeline && !best.Contains(own.History):
 		const diverged = "%s has newer data, and this host has transactions that were given up"
-		s.abortTakeover(fmt.Errorf(diverged, best.Host))
+		s.deferToNewestHost(fmt.Errorf(diverged, best.Host))
 	default:
 		s.Data.ReplicationHalted = false
 		s.emit(Fetch{TaskID: s.startTask(Fetching), Own: own, From: best})

@@ -341,6 +341,10 @@ func (e *executor) writeTopology(x rules.WriteTopology) {
 
 // requestPosition asks another host to halt, unless the same request is still under way.
 func (e *executor) requestPosition(x rules.HaltAndReport) {
+	if x.Defers { // the takeover has ended, and needs no response
+		e.spawn(requestTimeout, func(ctx context.Context) { _, _ = e.Peers.HaltAndReport(ctx, x) })
+		return
+	}
 	key := positionRequest{host: x.Host, token: x.Token}
 	if e.requesting[key] {
 		return

@@ -180,6 +180,7 @@ func (r *Runner) HaltAndReport(ctx context.Context, request rules.HaltAndReport)
 		Token:    request.Token,
 		SystemID: request.SystemID,
 		Lineage:  request.Lineage,
+		Defers:   request.Defers,
 	})
 	select {
 	case report := <-response:

@@ -20,6 +20,7 @@ type haltArgs struct {
 	Token    uint64        `json:"token"`
 	SystemID string        `json:"system"`
 	Lineage  rules.Lineage `json:"lineage,omitzero"`
+	Defers   bool          `json:"defers,omitempty"` // an earlier release only reports again
 }
 
 type haltReply struct {
@@ -28,7 +29,7 @@ type haltReply struct {
 
 // HaltAndReport halts the server of a host, and returns its position.
 func (p dbPeers) HaltAndReport(ctx context.Context, a rules.HaltAndReport) (database.PositionReport, error) {
-	args := haltArgs{Alias: p.name, Token: a.Token, SystemID: a.SystemID, Lineage: a.Lineage}
+	args := haltArgs{Alias: p.name, Token: a.Token, SystemID: a.SystemID, Lineage: a.Lineage, Defers: a.Defers}
 	reply, err := haltRequest.Ask(ctx, p.Peers, a.Host, args)
 	if err != nil {
 		return database.PositionReport{}, err
@@ -46,7 +47,7 @@ func (d *Duties) handleHalt(ctx context.Context, _ netip.Addr, args haltArgs) ha
 	}
 	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
 	defer cancel()
-	request := rules.HaltAndReport{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage}
+	request := rules.HaltAndReport{Token: args.Token, SystemID: args.SystemID, Lineage: args.Lineage, Defers: args.Defers}
 	report, err := db.runner.HaltAndReport(ctx, request)
 	if err != nil {
 		return haltReply{}

@@ -268,6 +268,10 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 	{"HOST logs TEXT", func(s *databaseStory, a arguments) string {
 		return unless(len(a.hosts[0].Logged(s.acted, a.text)) > 0, "it does not")
 	}},
+	{"HOST logs TEXT at most every TIME on average", func(s *databaseStory, a arguments) string {
+		count := len(a.hosts[0].Logged(s.acted, a.text))
+		return unless(count <= int(time.Since(s.acted)/a.time), "it has done so %d times", count)
+	}},
 	{"HOST does not log TEXT", func(s *databaseStory, a arguments) string {
 		return unless(len(a.hosts[0].Logged(s.acted, a.text)) == 0, "it does")
 	}},
