@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -203,6 +204,29 @@ func (has readings) closedPort() problem.Faults {
 	})
 	found[0].Clients = problem.AllClients
 	return found
+}
+
+// loopbackOnly returns a fault if a primary listens at no address that other hosts can reach. A
+// replica is not ready then, see byRestart.
+func (c *session) loopbackOnly(ctx context.Context) problem.Faults {
+	row, err := c.values(ctx, 1, "SELECT current_setting('listen_addresses') WHERE NOT pg_is_in_recovery()")
+	if err != nil {
+		return nil
+	}
+	for name := range strings.SplitSeq(row[0], ",") {
+		name = strings.TrimSpace(name)
+		if address, _ := netip.ParseAddr(name); name != "localhost" && !address.IsLoopback() {
+			return nil
+		}
+	}
+	return fault.WrongSetting.With(fault.Setting{
+		Name:   "listen_addresses",
+		Value:  quote(row[0]),
+		Wanted: "'*'",
+		File:   "the configuration, or with ALTER SYSTEM if that has set it",
+		Effect: "other hosts cannot connect to the server",
+		Apply:  "restart PostgreSQL",
+	})
 }
 
 // wrongSettings asks a server for the requirements with a guard that it does not meet. Each comes

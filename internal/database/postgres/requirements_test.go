@@ -86,11 +86,12 @@ func TestReady(t *testing.T) {
 	}
 }
 
-// TestClosedPort: only a primary without any address is proved to shut out its clients.
+// TestClosedPort: only a primary without any address is proved to shut out its clients. One
+// that listens only on loopback needs repair.
 func TestClosedPort(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	for _, addresses := range []string{"", "localhost"} {
+	for _, addresses := range []string{"", "localhost", "localhost, 0.0.0.0"} {
 		_, altered := s.SQL(t.Context(), "ALTER SYSTEM SET listen_addresses = "+quote(addresses))
 		_, restarted := s.install.run(t.Context(), "pg_ctl", "restart", "-w", "-D", s.install.config, "-l", "/dev/null")
 		s.poll.closeConn()
@@ -100,6 +101,10 @@ func TestClosedPort(t *testing.T) {
 		}
 		if shutsOut := st.Unready.Any() && st.Unready[0].Clients == problem.AllClients; shutsOut != (addresses == "") {
 			t.Errorf("with %q, it reports %+v", addresses, st.Unready)
+		}
+		x, err := s.Examine(t.Context())
+		if isNamed := strings.HasPrefix(x.Mistake.String(), "listen_addresses = "); err != nil || isNamed != (addresses == "localhost") {
+			t.Errorf("with %q, --doctor says %q, %v", addresses, x.Mistake.String(), err)
 		}
 	}
 }
