@@ -37,6 +37,7 @@ var unitFiles = map[string]string{
 	"queued.service":       sleeps + "[Unit]\nWants=gate.target\nAfter=gate.target",
 	"late.service":         "Type=notify\nTimeoutStartSec=200ms\n" + sleeps,
 	"loops.service":        "Type=notify\nTimeoutStartSec=200ms\nRestart=always\nRestartSec=0\n" + sleeps + "[Unit]\nStartLimitIntervalSec=0",
+	"expires.service":      "RuntimeMaxSec=200ms\nRestart=always\nRestartSec=1h\n" + sleeps,
 	"needs.service":        sleeps + "[Unit]\nRequires=pre.service\nAfter=pre.service",
 	"needs-far.service":    sleeps + "[Unit]\nRequires=needs.service\nAfter=needs.service",
 	"needs-absent.service": sleeps + "[Unit]\nRequires=absent.service",
@@ -116,6 +117,11 @@ func TestRealSystemd(t *testing.T) {
 			gives(t, c.Stop(t.Context(), want[0]), "")
 			is(t, want[0], Stopped, ".")
 		}
+	})
+	t.Run("a run ends at its limit", func(t *testing.T) {
+		run(t, "systemctl start expires; until systemctl show -p SubState expires | grep -q auto-restart; do sleep 0.05; done")
+		is(t, "expires", Stopped, "RuntimeMaxSec")
+		run(t, "systemctl stop expires")
 	})
 	t.Run("systemd has begun the next attempt", func(t *testing.T) {
 		run(t, "systemctl log-target journal") // as on a real host

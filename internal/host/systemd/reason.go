@@ -97,7 +97,7 @@ func (p Properties) failure() string {
 		return ""
 	case result == "timeout" && !p.is(".service"):
 		return "it took longer than TimeoutSec=" + p["TimeoutUSec"]
-	case result == "timeout" && p.wasActive():
+	case result == "timeout" && (p.wasActive() || p.ranBeforeRestart()):
 		return "it took longer than TimeoutStopSec or RuntimeMaxSec allows"
 	case result == "timeout":
 		return "its start took longer than TimeoutStartSec=" + p["TimeoutStartUSec"]
@@ -109,6 +109,13 @@ func (p Properties) failure() string {
 		return cmp.Or(p.failedCommand("ExecStartPre"), p.failedMain(), p.failedCommand("ExecStartPost", "ExecStart", "ExecStop", "ExecStopPost"),
 			"it has failed with the result "+printable(result))
 	}
+}
+
+// ranBeforeRestart reports whether a service awaits its restart, and its last start has succeeded. That wait
+// counts as the beginning of the next start, so only the main process dates the last one.
+func (p Properties) ranBeforeRestart() bool {
+	started := p.time("ExecMainStartTimestampMonotonic")
+	return p.awaitsRestart() && started > 0 && p.time("ActiveEnterTimestampMonotonic") >= started
 }
 
 // results has the results of a unit that need no details.
