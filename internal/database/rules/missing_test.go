@@ -47,3 +47,17 @@ func TestMissing(t *testing.T) {
 		t.Errorf("it has reported, and %v is missing", s.Wait.Missing)
 	}
 }
+
+// Nobody is asked to bring back a host that has reported its data, although they do not count.
+func TestReportedHostIsNotMissing(t *testing.T) {
+	n := newNode(t)
+	n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6, database.SyncGroup{Hosts: []netip.Addr{addrOf(1), addrOf(2)}, Acks: 1})})
+	n.step(n.done(TaskDone{Report: reportOf(3, 100)}))
+	unproven := reportOf(3, 100)
+	unproven.Unproven = true
+	n.step(PositionReceived{addrOf(2), 7, unproven})
+	n.now = n.now.Add(explainAfter)
+	if n.step(nil); !slices.Equal(n.Wait.Missing, []netip.Addr{addrOf(1)}) {
+		t.Errorf("it waits for %v", n.Wait.Missing)
+	}
+}

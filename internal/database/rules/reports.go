@@ -85,6 +85,11 @@ func (s *step) usableReport(host netip.Addr) (PositionReceived, bool) {
 	return r, ok && r.SystemID == s.Data.SystemID && !isUnknownPromotion
 }
 
+func (s *step) hasReportedData(host netip.Addr) bool {
+	_, ok := s.usableReport(host)
+	return ok
+}
+
 // hasIntactData reports whether the data of a host, which may be this host, count for the
 // takeover (rule 12, proven data only).
 func (s *step) hasIntactData(host netip.Addr) bool {
@@ -216,6 +221,9 @@ func (s *step) explainMissingReports(own Assessment) {
 	why := "no other host is known to have all transactions: " + wayOut
 	const mayHaveMore = ", which may have transactions that no other host has"
 	others := database.SyncGroup{Hosts: missing}.Without(s.cfg.Self)
+	if away := without(others, s.hasReportedData); len(away) > 0 { // the rest have told all that they have
+		others = away
+	}
 	if len(others) > 0 {
 		missing, why = others, "waits for "+joined(others, " or ")+mayHaveMore
 	}
