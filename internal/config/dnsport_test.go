@@ -70,6 +70,7 @@ func TestDNSAliases(t *testing.T) {
 
 func TestWhatClientChecksTest(t *testing.T) {
 	const front = "proxy:\n  front:\n    backends: [10.0.0.3:8000]\n    listen: "
+	const udp = "    network: udp\n"
 	for _, c := range []struct {
 		keys, check       string
 		listener, unbound bool
@@ -78,6 +79,11 @@ func TestWhatClientChecksTest(t *testing.T) {
 		{front + "10.0.0.100:80\n", "http_get '/' or tcp_check 81", false, false},
 		{front + "10.0.0.100:81\n", "http_get /", false, false},
 		{front + "10.0.0.1:80\n", "http_get /", false, false},
+		{front + "10.0.0.100:80\n" + udp, "tcp_check 80", false, false},
+		{front + "10.0.0.100:80\n" + udp, "dns_check('shop.example', port=80)", true, false},
+		{front + "10.0.0.100:80\n" + udp, "dns_check('shop.example', port=80) or tcp_check 80", false, false},
+		{front + "10.0.0.100:80\n", "dns_check('shop.example', port=80)", false, false},
+		{front + "10.0.0.100:80\n" + udp + "  back:\n    backends: [10.0.0.3:8000]\n    listen: 10.0.0.100:80\n", "dns_check('shop.example', port=80) or tcp_check 80", true, false},
 		{"address: 10.0.0.1\n", "dns_check 'shop.example'", false, true},
 		{"address: 10.0.0.1\n", "http_get /", false, false},
 		{"address: 10.0.0.1\nport: 5300\n", "dns_check 'shop.example'", false, false},

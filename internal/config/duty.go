@@ -449,12 +449,20 @@ func (d Duty) ClientCheckTarget(port uint16) (at netip.AddrPort, found bool) {
 }
 
 // TestedListeners returns the names of the listeners at the only address and port that the client check of an alias tests:
-// one, or one for TCP and one for UDP.
+// one for each network that it uses. There are none if another program may answer a part of the check.
 func (c *Config) TestedListeners(d Duty) (names []string) {
+	if d.ClientCheck == nil {
+		return nil
+	}
+	tcp, udp := d.ClientCheck.Networks()
 	for _, p := range c.Proxies {
-		if at, found := d.ClientCheckTarget(p.Listen.Port()); found && at == p.Listen {
+		isTested := p.UDP && udp || !p.UDP && tcp
+		if at, found := d.ClientCheckTarget(p.Listen.Port()); isTested && found && at == p.Listen {
 			names = append(names, p.Name)
 		}
+	}
+	if tcp && udp && len(names) < 2 {
+		return nil
 	}
 	return names
 }

@@ -64,6 +64,16 @@ func (s *Script) OnlyReadsHTTP() bool {
 
 func (c Call) reads() bool { return c.Text("method") == "GET" || c.Text("method") == "HEAD" }
 
+// Networks reports whether any part of a script that only tests ports needs TCP, and whether any needs UDP.
+// A DNS query begins with UDP, so it fails without that.
+func (s *Script) Networks() (tcp, udp bool) {
+	s.each(func(c Call) {
+		isUDP := c.Name == "dns_check" || c.Name == "udp_match"
+		tcp, udp = tcp || !isUDP, udp || isUDP
+	})
+	return tcp, udp
+}
+
 // OnlyConnectsTo reports whether each part of the script tests a port.
 func (s *Script) OnlyConnectsTo(port int) bool {
 	parts := 0
