@@ -81,12 +81,21 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	}
 	all = append(all, c.glitches(counting)...)
 	if wrong := selectTests(unproven, Test.isConfirmed); len(wrong) > 0 {
-		all = append(all, problem.NeverReached.With(c.arguments(wrong[0], wrong)))
+		p := problem.NeverReached.With(c.arguments(wrong[0], wrong))
+		if !wrong[0].Answered { // after an answer, the advice of the row fits
+			p = p.Because(c.Unbound)
+		}
+		all = append(all, p)
 	}
 	if allRefuse := len(c.Tests) > 0 && len(counting)+len(unproven) == 0; allRefuse {
 		all = append(all, problem.NoTester.With(c.arguments(Test{Error: c.Tests[0].Refusal}, c.Tests)))
 	}
 	return all
+}
+
+// IsDown reports whether the problems say that no client is served.
+func (c ClientCheck) IsDown() bool {
+	return slices.ContainsFunc(c.Problems(), func(p problem.Problem) bool { return p.Harm() == problem.AllClients })
 }
 
 // Contradiction returns the problem of a host whose own check fails, if all tests succeed there. Tests

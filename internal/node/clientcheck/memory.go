@@ -12,15 +12,23 @@ import (
 type memory struct {
 	// proven is the fingerprint of the check that is known to have succeeded.
 	proven string
-	// state is that of the latest verdict.
-	state availability.State
+	// verdict is the latest one, without its duration.
+	verdict verdict
 }
+
+// downByListener is the word for such a verdict in the file. To earlier releases, it is no verdict.
+const downByListener = "down-by-listener"
 
 // recall returns the memory of a check. One that has never succeeded has no verdict.
 func recall(file *state.File, c clientCheck) memory {
 	m := memory{proven: file.ProvenCheck(c.duty.Name)}
-	if m.proven == c.fingerprint {
-		m.state = availability.ParseState(file.FailedCheck(c.duty.Name))
+	if m.proven != c.fingerprint {
+		return m
+	}
+	if word := file.FailedCheck(c.duty.Name); word == downByListener {
+		m.verdict = verdict{State: availability.Down, ByListener: true}
+	} else {
+		m.verdict = verdict{State: availability.ParseState(word)}
 	}
 	return m
 }
@@ -28,7 +36,10 @@ func recall(file *state.File, c clientCheck) memory {
 // remember saves a verdict.
 func remember(file *state.File, alias string, v verdict) {
 	word := ""
-	if v != (verdict{}) {
+	switch {
+	case v.ByListener:
+		word = downByListener
+	case v != (verdict{}):
 		word = v.State.String()
 	}
 	file.NoteFailedCheck(alias, word)

@@ -175,7 +175,7 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		o.watches[alias] = w
 		q := question{Series: w.series, Verdict: w.verdict(time.Now())}
 		if w.keepsVerdict() {
-			q.Verdict = verdict{State: recall(o.State, c).state}
+			q.Verdict = recall(o.State, c).verdict
 		}
 		for _, tester := range availability.Testers(service, o.Hears, w.refused) {
 			if plan[tester] == nil {

@@ -31,6 +31,8 @@ type question struct {
 type verdict struct {
 	State availability.State `json:"state"`
 	For   time.Duration      `json:"for"`
+	// ByListener reports that the service is down only because a listener is: the tests alone prove no outage.
+	ByListener bool `json:"by_listener,omitempty"`
 }
 
 // result is what a tester knows of one alias. The zero value means that no test has ended yet.

@@ -34,6 +34,10 @@ type watch struct {
 	confirmed time.Time
 	// failed is when a test last failed as expected, or the watch began.
 	failed time.Time
+	// byListener is that of the verdict. An earlier verdict of that kind holds until listenerKnown: by then, this
+	// host has found whether its own listener is down. No test prolongs that.
+	byListener    bool
+	listenerKnown time.Time
 }
 
 // reply is a result with the time at which it arrived.
@@ -52,7 +56,7 @@ type inside struct {
 func newWatch(c clientCheck, expected expectation, m memory, since time.Time) *watch {
 	w := &watch{
 		series: uint16(rand.Uint32()), replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{},
-		expected: expected, judged: since, confirmed: since, failed: since,
+		expected: expected, judged: since, confirmed: since, failed: since, listenerKnown: since.Add(c.timeout + verdictOutlasts),
 	}
 	w.judge(c, m, inside{}, since)
 	return w
@@ -94,9 +98,9 @@ func (w *watch) hasFailure() bool {
 func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (changed bool) {
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
 	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address(), RunsProgram: c.duty.ClientCheck.RunsProgram()}
-	tested.ListenerDown, tested.Unbound = in.listenerDown && m.proven == c.fingerprint, in.unbound
-	if now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
-		tested.Before = m.state
+	tested.Unbound = in.unbound
+	if !m.verdict.ByListener && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
+		tested.Before = m.verdict.State
 	}
 	for _, tester := range slices.SortedFunc(maps.Keys(w.replies), netip.Addr.Compare) {
 		r := w.replies[tester]
@@ -106,6 +110,14 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 			Glitches: r.Glitches, GlitchError: r.GlitchError,
 		})
 	}
+	isDownByTests := tested.IsDown()
+	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
+		w.listenerKnown = now
+	}
+	if m.verdict.ByListener && now.Before(w.listenerKnown) {
+		tested.Before = m.verdict.State
+	}
+	w.byListener = tested.IsDown() && !isDownByTests
 	var found []problem.Problem
 	if w.expected == failing {
 		found = w.contradiction(tested, now)
@@ -163,7 +175,7 @@ func (w *watch) keepsVerdict() bool { return w.expected == failing && len(w.prob
 func (w *watch) verdict(now time.Time) verdict {
 	for _, p := range w.problems {
 		if p.Harm() != problem.Harmless && w.expected == working {
-			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since)}
+			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since), ByListener: w.byListener}
 		}
 	}
 	return verdict{}
