@@ -94,9 +94,11 @@ type Status struct {
 	// reason.
 	Silence problem.Faults
 	// Unready is why a promotion would probably fail. The driver checks this on a replica, so that
-	// operators learn of it before a takeover. On a primary it decides nothing: there, a first fault
-	// with [problem.Fault.Clients] is why clients cannot connect.
+	// operators learn of it before a takeover.
 	Unready problem.Faults
+	// ShutsOut is why clients cannot connect to a primary. Its first fault has [problem.Fault.Clients].
+	// It is only for operators.
+	ShutsOut problem.Faults
 	// Withheld is why a replica holds back what it has received, at this moment. HaltReplication waits
 	// for that. It is only for operators.
 	Withheld problem.Faults

@@ -128,11 +128,12 @@ func isStarting(ctx context.Context, err error) bool {
 	return !timedOut && !isError(err, tooManyConnections) && !isRefused(err)
 }
 
-// addReadiness sets why a replica could not take over. For a primary, it clears the flags of its data.
+// addReadiness sets why a replica could not take over. For a primary, it clears these reasons.
 func (p *poller) addReadiness(st *database.Status) {
 	if st.Writable {
 		st.Filtered = false
 		st.RepairIncomplete = false
+		st.Unready = nil
 		p.proof.Reset()
 		return
 	}

@@ -73,7 +73,10 @@ func TestSkipOptions(t *testing.T) {
 		if err := errors.Join(halted, promoted, err); err != nil || !st.Writable {
 			t.Fatalf("it is no primary: %v", err)
 		}
-		return st.Unready
+		if st.Unready.Any() {
+			t.Errorf("the primary is unready: %q", st.Unready.String())
+		}
+		return st.ShutsOut
 	}
 	if got := promote(2); !skipsNetworking.In(got) || got[0].Clients != problem.AllClients {
 		t.Errorf("the primary reports %+v", got)

@@ -190,7 +190,7 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	seen.Restored, seen.chosen = ob.backup.classify(c.server, seen.Status)
 	if seen.Writable {
 		seen.NoWrites = problem.FirstOf(seen.NoWrites, seen.settings.mistakes(forWrites))
-		seen.Unready = seen.settings.closedPort()
+		seen.ShutsOut = seen.settings.closedPort()
 		ob.copies.forget()
 		ob.readiness.proof.Reset()
 		return nil

@@ -99,8 +99,8 @@ func TestClosedPort(t *testing.T) {
 		if err := errors.Join(altered, restarted, err); err != nil || !st.Writable {
 			t.Fatalf("it is no primary: %v", err)
 		}
-		if shutsOut := st.Unready.Any() && st.Unready[0].Clients == problem.AllClients; shutsOut != (addresses == "") {
-			t.Errorf("with %q, it reports %+v", addresses, st.Unready)
+		if shutsOut := st.ShutsOut.Any() && st.ShutsOut[0].Clients == problem.AllClients; shutsOut != (addresses == "") || st.Unready.Any() {
+			t.Errorf("with %q, it reports %+v, and is unready: %+v", addresses, st.ShutsOut, st.Unready)
 		}
 		x, err := s.Examine(t.Context())
 		if isNamed := strings.HasPrefix(x.Mistake.String(), "listen_addresses = "); err != nil || isNamed != (addresses == "localhost") {

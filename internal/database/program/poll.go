@@ -171,6 +171,9 @@ func (s *Server) toStatus(a Answer) database.Status {
 	if a.Primary {
 		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault, s.overruled.faults())
 		status.WriteStamp = a.WriteStamp
+		if a.Unready.Any() && a.Unready[0].Clients != problem.Harmless {
+			status.ShutsOut = a.Unready
+		}
 	}
 	if a.Missing == NoTimeline {
 		status.Unidentified = cmp.Or(a.Unidentified, "its data have no timeline, so nothing proves that they belong to this database")

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -71,6 +72,30 @@ func TestHealthAfterFailedPolls(t *testing.T) {
 		if err := n.Health(); err == nil || err.Error() != want {
 			t.Errorf("got %q, want %q", err, want)
 		}
+	}
+}
+
+// A setting that shuts out clients changes no decision, and is not why a server has failed.
+func TestShutOutIsOnlyReported(t *testing.T) {
+	plain, closed := primaryOf(t), primaryOf(t)
+	status := closed.Server
+	status.ShutsOut = fault.Of(errors.New("it has no port"))
+	both := func(ofPlain, ofClosed Event) {
+		t.Helper()
+		want, got := fmt.Sprint(plain.step(ofPlain), plain.Health()), fmt.Sprint(closed.step(ofClosed), closed.Health())
+		if got != want || closed.Process.PrimaryFault != plain.Process.PrimaryFault {
+			t.Errorf("got %q and %q, want %q", got, closed.Process.PrimaryFault, want)
+		}
+	}
+	both(Polled{plain.Server}, Polled{status})
+	if !closed.Summary(Config{}).ShutsOut.Any() {
+		t.Error("it is not reported")
+	}
+	for range maxFailedPolls {
+		both(PollFailed{Err: errors.New("i/o timeout")}, PollFailed{Err: errors.New("i/o timeout")})
+	}
+	if closed.Server.ShutsOut.Any() {
+		t.Error("it is still asserted of a server that does not answer")
 	}
 }
 

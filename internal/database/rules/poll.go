@@ -50,6 +50,7 @@ func (s *step) pollFailed(ev PollFailed) {
 		dead.Streaming = false
 		dead.Loading = false
 		dead.Replicas = nil
+		dead.ShutsOut = nil
 		s.applyStatus(dead)
 	}
 }

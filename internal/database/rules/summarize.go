@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/fault"
@@ -124,9 +123,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.CommitsWaitSince = s.Polls.Congestion.CommitsWaitSince()
 	d.Stall = s.Server.Stall
 	d.Unsent = s.Server.Unsent
-	if found := s.Server.Unready; found.Any() && found[0].Clients != problem.Harmless {
-		d.ShutsOut = found
-	}
+	d.ShutsOut = s.Server.ShutsOut
 	if s.Polls.Failures > 0 {
 		d.SilentSince = s.Polls.PolledAt
 		d.Faults.Silent = s.Polls.HangsBecause
