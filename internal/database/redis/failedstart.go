@@ -98,8 +98,8 @@ func logSince(s settings, began time.Duration) string {
 }
 
 var (
-	// startLine matches a line of the log: its process, its level and its text. # is the level of errors.
-	startLine = regexp.MustCompile(`^(\d+):[CMS] .{0,30}? ([#*.-]) (.*)`)
+	// startLine matches a line of the log: its process, its role, its level and its text. # is the level of errors.
+	startLine = regexp.MustCompile(`^(\d+):([CMS]) .{0,30}? ([#*.-]) (.*)`)
 	// noError matches what a start that succeeds also logs at that level.
 	noError = regexp.MustCompile(`^(WARNING|Server initialized|Configuration loaded|\w+ version=)`)
 	// unsafeRest matches the rest of a line from where it quotes its input, which can be a password in
@@ -108,23 +108,27 @@ var (
 )
 
 // lastErrors returns the errors with which the last start of a process ends in a log, or "". Redis
-// logs the reason, and then what has failed because of it, and no line tells which is which. A server that has
-// accepted clients is not quoted: they can write to the log.
+// logs the reason, and then what has failed because of it, and no line tells which is which. A server that may have
+// accepted clients is not quoted: they can write to the log. That it accepts them is only a notice, so a start that
+// logs no notices is quoted only if it ends before it reads its data.
 func lastErrors(log string, pid int) string {
 	const maxLines, maxText = 4, 200
 	var last []string
-	isStarting := false
+	var isStarting, logsNotices bool
 	for line := range strings.Lines(log) {
 		match := startLine.FindStringSubmatch(line)
 		if match == nil || match[1] != strconv.Itoa(pid) {
 			continue
 		}
-		switch level, text := match[2], match[3]; {
-		case strings.HasPrefix(text, "oO0OoO0OoO0Oo"):
-			isStarting, last = true, nil
-		case strings.Contains(strings.ToLower(text), "ready to accept connections"):
-			isStarting, last = false, nil
-		case level != "#" || noError.MatchString(text):
+		switch role, level, text := match[2], match[3], match[4]; {
+		case strings.HasPrefix(text, "oO0OoO0OoO0Oo") && (role == "C" || level != "#"): // no warning of a script
+			isStarting, logsNotices, last = true, level != "#", nil
+		case strings.Contains(strings.ToLower(text), "ready to accept connections"),
+			strings.HasPrefix(text, "Server initialized") && !logsNotices:
+			return "" // a script can also log what looks like another start
+		case level != "#":
+			logsNotices, last = true, nil
+		case noError.MatchString(text):
 			last = nil
 		case isStarting:
 			text = unsafeRest.ReplaceAllString(text[:min(len(text), maxText)], "…")

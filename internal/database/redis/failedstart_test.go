@@ -71,23 +71,30 @@ func logOf(pid string, lines ...string) (log string) {
 func TestLastErrors(t *testing.T) {
 	const begins = "# oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo"
 	start := func(pid string, lines ...string) string {
-		return logOf(pid, begins, "# Configuration loaded", "# WARNING Memory overcommit must be enabled!") + logOf(pid, lines...)
+		return strings.Replace(logOf(pid, begins), ":M", ":C", 1) + logOf(pid, "# Configuration loaded", "# WARNING Memory overcommit must be enabled!") + logOf(pid, lines...)
 	}
+	const initialized, notice = "# Server initialized", "* Running mode=standalone, port=6379."
 	for name, c := range map[string]struct{ log, want string }{
 		"newer data": {
 			start("7", "* Reading RDB base file on AOF loading...", "# Can't handle RDB format version 11", "# AOF loading aborted", "# Unrecoverable error"),
 			"Can't handle RDB format version 11; AOF loading aborted; Unrecoverable error",
 		},
-		"one error":         {start("7", "# Failed listening on port 6379 (TCP), aborting."), "Failed listening on port 6379 (TCP), aborting"},
-		"no error":          {start("7"), ""},
-		"another process":   {start("6", "# old"), ""},
-		"same process ID":   {start("7", "# old") + start("7"), ""},
-		"the next start":    {start("7", "# own") + start("8", "# next"), "own"},
-		"it went on":        {start("7", "# harmless", "* Loading RDB"), ""},
-		"clients were in":   {start("7", "* Ready to accept connections tcp", "# from a script"), ""},
-		"without its start": {logOf("7", "# from a script"), ""},
-		"a password":        {start("7", "# Error in applying operation '>it's secret': Syntax error"), "Error in applying operation …"},
-		"not printable":     {start("7", "# a\x1b[2J"), "a…"},
+		"one error":             {start("7", "# Failed listening on port 6379 (TCP), aborting."), "Failed listening on port 6379 (TCP), aborting"},
+		"no error":              {start("7"), ""},
+		"another process":       {start("6", "# old"), ""},
+		"same process ID":       {start("7", "# old") + start("7"), ""},
+		"the next start":        {start("7", "# own") + start("8", "# next"), "own"},
+		"it went on":            {start("7", "# harmless", "* Loading RDB"), ""},
+		"clients were in":       {start("7", "* Ready to accept connections tcp", "# from a script"), ""},
+		"loglevel notice":       {start("7", notice, initialized, "# bad data"), "bad data"},
+		"Valkey":                {logOf("7", "* oO0OoO0OoO0Oo Valkey is starting", "* Server initialized", "# bad data"), "bad data"},
+		"loglevel warning":      {start("7", initialized, "# from a script"), ""},
+		"notices only later":    {start("7", initialized, "* DB saved on disk", "# from a script"), ""},
+		"a script's start":      {logOf("7", begins, "# from a script"), ""},
+		"a start after clients": {start("7", notice, "* Ready to accept connections") + start("7", "# from a script"), ""},
+		"without its start":     {logOf("7", "# from a script"), ""},
+		"a password":            {start("7", "# Error in applying operation '>it's secret': Syntax error"), "Error in applying operation …"},
+		"not printable":         {start("7", "# a\x1b[2J"), "a…"},
 	} {
 		if got := lastErrors(c.log, 7); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
