@@ -16,8 +16,9 @@ type Reach struct {
 	Failure *problem.Problem
 }
 
-// Weigh returns the problems of a host, with what client checks show about those of its units and hooks. A
-// success ends the doubt about a unit that runs again, and proves that not all clients need one that does not run.
+// Weigh returns the problems of a host, with what client checks show about those of its units, hooks and
+// databases. A success ends the doubt about a unit that runs again, and proves that not all clients need one that
+// does not run, or the port of a primary: a pooler can use its Unix socket.
 func Weigh(problems []problem.Problem, reachOf func(alias string) Reach) (all []problem.Problem) {
 	for _, p := range problems {
 		switch p.Code {
@@ -36,6 +37,12 @@ func Weigh(problems []problem.Problem, reachOf func(alias string) Reach) (all []
 				p.Clients = problem.SomeClients
 			} else {
 				p.Since = latest(p.Since, reach.FailingSince) // the outage is not older than the last success
+			}
+		case problem.ShutOut.Code:
+			if reach := reachOf(p.Alias); reach.Succeeds {
+				p.Clients, p.Explains = problem.SomeClients, problem.ShutOut.Explains // it is not why another tester fails
+			} else if p.Harm() == problem.AllClients {
+				p.Since = latest(p.Since, reach.FailingSince)
 			}
 		}
 		all = append(all, p)

@@ -28,6 +28,14 @@ var (
 	})
 )
 
+// ShutOut is about a primary. A client check can show that clients have another way to it.
+var ShutOut = Define[AliasDetail](Row{
+	Code: "clients-shut-out", Kind: KindDatabase, Severity: Critical, Clients: AllClients,
+	Explains: []Code{"database-mistake"}, // package dbreport has that row
+	Title:    "clients cannot connect to the database of {alias} on {host}", Reason: "{detail}",
+	Remedy: "Correct the settings of the server there, and restart it.",
+})
+
 // SeeServerLog begins the remedy of a problem for which no fault has one.
 const SeeServerLog = "The log of the database server there may say more. "
 

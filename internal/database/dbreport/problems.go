@@ -190,12 +190,6 @@ var (
 		Title: "the database of {alias} on {host} needs repair", Reason: "{detail}",
 		Remedy: problem.SeeServerLog + repairSoon, Besides: repairSoon,
 	})
-	shutOut = Define[problem.AliasDetail](problem.Row{
-		Code: "clients-shut-out", Severity: problem.Critical, Clients: problem.AllClients,
-		Explains: []problem.Code{Mistake.Code},
-		Title:    "clients cannot connect to the database of {alias} on {host}", Reason: "{detail}",
-		Remedy: "Correct the settings of the server there, and restart it.",
-	})
 	// Undone is a chore of the daemon that keeps failing.
 	Undone = Define[Chore](problem.Row{
 		Code: "database-chore", Severity: problem.Warning,
@@ -400,7 +394,7 @@ func (h Host) primaryProblems(alias string) (all List) {
 
 // shutOutProblem has the harm of its first fault. If no client gets in, that is why client checks fail.
 func (d Summary) shutOutProblem(alias string) problem.Problem {
-	p := shutOut.With(detailOf(alias)(d.ShutsOut.String())).Because(d.ShutsOut)
+	p := problem.ShutOut.With(detailOf(alias)(d.ShutsOut.String())).Because(d.ShutsOut)
 	p.Clients = d.ShutsOut[0].Clients
 	if p.Clients == problem.AllClients {
 		p.Explains = slices.Concat(p.Explains, problem.OfClientChecks)

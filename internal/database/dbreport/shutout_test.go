@@ -11,6 +11,9 @@ func TestShutOutExplainsClientChecks(t *testing.T) {
 	unreached := problem.Unreached.With(problem.Tests{Alias: "db"})
 	for harm, want := range map[problem.Harm]bool{problem.AllClients: true, problem.SomeClients: false} {
 		p := Summary{ShutsOut: problem.Faults{{Reason: "it has no port", Clients: harm}}}.shutOutProblem("db")
+		if !p.CanExplain(Mistake.With(problem.AliasDetail{Alias: "db"})) {
+			t.Error("it does not explain the mistake")
+		}
 		if got := p.CanExplain(unreached); got != want || p.Clients != harm {
 			t.Errorf("with the harm %d, it has the harm %d, and explains the check: %v", harm, p.Clients, got)
 		}
