@@ -255,6 +255,14 @@ func TestErrorStays(t *testing.T) {
 	if n.Wait.Why != "waits for a primary" {
 		t.Errorf("it has halted: %s", n.Wait.Why)
 	}
+	n.now = n.now.Add(followInterval)
+	n.expect("ReadTopology", nil)
+	n.expect("QueryServer", n.done(TaskDone{Token: 8, Topology: topologyOf(1, 6, 8)}))
+	primary := reportOf(6, 300, database.Position{Timeline: 3, Offset: 100})
+	n.expect("Follow", n.done(TaskDone{Source: database.Source{Host: addrOf(1), PositionReport: primary, Writable: true}}))
+	if n.step(n.done(TaskDone{})); n.Wait.Why != "" {
+		t.Errorf("it follows, and does not stream yet: %s", n.Wait.Why)
+	}
 }
 
 // With strict, a host that takes over alone lets commits wait, and clients can read. They do not wait for hosts that an operator knows to be lost.
