@@ -22,10 +22,12 @@ func TestLastError(t *testing.T) {
 		`2026-01-02 03:04:05.006 CET [7] LOG:  could not bind IPv4 address "0.0.0.0": Address already in use
 2026-01-02 03:04:05.006 CET [7] FATAL:  could not create any TCP/IP sockets
 2026-01-02 03:04:06.000 CET [8] app@app FATAL:  the database system is starting up`: "could not create any TCP/IP sockets",
-		`FATAL:  XX000: required WAL directory "pg_wal" does not exist`:                       `required WAL directory "pg_wal" does not exist`,
-		`PANIC:  could not locate a valid checkpoint record`:                                  "could not locate a valid checkpoint record",
-		`FATAL:  directory "/srv/fast" does not exist`:                                        `directory "/srv/fast" does not exist`,
-		`FATAL:  could not set permissions on directory "/srv/fast": Operation not permitted`: `could not set permissions on directory "/srv/fast": Operation not permitted`,
+		`FATAL:  XX000: required WAL directory "pg_wal" does not exist`:                         `required WAL directory "pg_wal" does not exist`,
+		`FATAL:  WAL streaming (max_wal_senders > 0) requires wal_level "replica" or "logical"`: `WAL streaming (max_wal_senders > 0) requires wal_level "replica" or "logical"`,
+		`FATAL:  using recovery command file "recovery.conf" is not supported`:                  `using recovery command file "recovery.conf" is not supported`,
+		`PANIC:  could not locate a valid checkpoint record`:                                    "could not locate a valid checkpoint record",
+		`FATAL:  directory "/srv/fast" does not exist`:                                          `directory "/srv/fast" does not exist`,
+		`FATAL:  could not set permissions on directory "/srv/fast": Operation not permitted`:   `could not set permissions on directory "/srv/fast": Operation not permitted`,
 		`LOG:  invalid value for parameter "work_mem": "secret"
 FATAL:  configuration file "a.conf" contains errors`: `invalid value for parameter "work_mem": configuration file "a.conf" contains errors`,
 		`Starting postgresql@17-main.service - PostgreSQL Cluster 17-main...
