@@ -173,10 +173,11 @@ func TestNoHeartbeatsWithoutReceivers(t *testing.T) {
 		story(t, 2, func(t *testing.T, c *cluster) {
 			if beat {
 				beats(c.all, time.Second)
+				time.Sleep(5 * time.Second)
 				beats(c.all[:1], time.Second) // only itself
 				c.all[1].g.Heartbeats(nil)
 			}
-			time.Sleep(time.Second)
+			time.Sleep(time.Minute) // a node sends for a while after it was last asked to
 			before := c.net.Sent(c.all[0].addr).Packets
 			time.Sleep(time.Minute)
 			packets = c.net.Sent(c.all[0].addr).Packets - before
