@@ -190,6 +190,9 @@ func (v *viewer) expect(p problem.Problem, w problem.Words, there bool) {
 		{"the page", v.get(v.web, "/events"), asJSON},
 		{"the metrics", v.get(v.web, "/metrics"), series},
 	} {
+		if output.name == "-L" && p.Code == problem.CatchingUp.Code { // its one line has the failed check, which comes first
+			continue
+		}
 		if has := !slices.ContainsFunc(output.parts, func(part string) bool { return !strings.Contains(output.text, part) }); has != there {
 			v.t.Errorf("%s, raised: %t, but %s has it: %t\n%.1500s", p.Code, there, output.name, has, output.text)
 		}
