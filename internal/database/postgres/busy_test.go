@@ -122,7 +122,7 @@ func TestBusyServers(t *testing.T) {
 	}
 	next := database.History{Position: database.Position{Timeline: r.Timeline + 2}, Forks: status.Forks} // as if another host took over now
 	if removed := server(second).repairer.describeDiverged(t.Context(), status.History, next); removed.count != 1 || removed.countError != nil {
-		t.Errorf("this transaction of a client would be described as %+v", removed)
+		t.Errorf("this transaction of a client would be described as %q: %v", removed.what, removed.countError)
 	}
 	server(second).signalAll(t, "checkpointer", syscall.SIGCONT)
 }
