@@ -257,7 +257,7 @@ func (s *step) joined(err error) {
 	s.Server.Streaming = false
 	s.Polls.trail = s.Polls.trail.reconnected()
 	s.Wait.Missing = nil
-	s.explainWait("") // what kept it from following is over, although it may need a while to stream
+	s.explainWait("")            // what kept it from following is over, although it may need a while to stream
 	s.retryAfter(connectTimeout) // a poll that shows it streaming ends the wait earlier
 }
 
