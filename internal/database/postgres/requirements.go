@@ -194,14 +194,7 @@ func (has readings) closedPort() problem.Faults {
 	if has["listen_addresses"] != "" {
 		return nil
 	}
-	found := fault.WrongSetting.With(fault.Setting{
-		Name:   "listen_addresses",
-		Value:  "''",
-		Wanted: "'*'",
-		File:   "the configuration, or with ALTER SYSTEM if that has set it",
-		Effect: "no client and no replica can connect over TCP",
-		Apply:  "restart PostgreSQL",
-	})
+	found := wrongListenAddresses("''", "no client and no replica can connect over TCP")
 	found[0].Clients = problem.AllClients
 	return found
 }
@@ -219,12 +212,16 @@ func (c *session) loopbackOnly(ctx context.Context) problem.Faults {
 			return nil
 		}
 	}
+	return wrongListenAddresses(quote(row[0]), "other hosts cannot connect to the server")
+}
+
+func wrongListenAddresses(value, effect string) problem.Faults {
 	return fault.WrongSetting.With(fault.Setting{
 		Name:   "listen_addresses",
-		Value:  quote(row[0]),
+		Value:  value,
 		Wanted: "'*'",
 		File:   "the configuration, or with ALTER SYSTEM if that has set it",
-		Effect: "other hosts cannot connect to the server",
+		Effect: effect,
 		Apply:  "restart PostgreSQL",
 	})
 }

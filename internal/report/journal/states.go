@@ -187,7 +187,8 @@ func (s *States) Update(look Look) []Entry {
 			changes = append(changes, change{Subject: subject, noted: noted{condition: gone, changed: look.Time}})
 		}
 	}
-	s.latest, s.known, s.servedHere, s.silent = next, map[problem.Key]time.Time{}, look.ServedHere, look.Silent
+	s.latest, s.known = next, map[problem.Key]time.Time{}
+	s.servedHere, s.silent = look.ServedHere, look.Silent
 	for _, p := range look.Problems {
 		s.known[p.Key()] = p.Since
 	}
