@@ -121,6 +121,10 @@ var ErrNeedsCopy = errors.New("the data have to be copied")
 // The error is also an [ErrNeedsCopy] if nothing prevents a copy, such as a lack of room.
 var ErrLogGone = errors.New("the primary has deleted log that this host needs")
 
+// ErrSourceGoesFirst means that Fetch would fail again on every retry: the server replicates only
+// from a primary. The text follows the name of the source.
+var ErrSourceGoesFirst = errors.New("has newer data and goes first")
+
 // ServerOptions are the settings and the dependencies of a driver.
 type ServerOptions struct {
 	Alias      string

@@ -111,7 +111,7 @@ func (s *Server) followUntil(ctx context.Context, from database.Source, reached 
 func (s *Server) Fetch(
 	_ context.Context, _ database.PositionReport, from database.Source,
 ) (database.PositionReport, error) {
-	return database.PositionReport{}, fmt.Errorf("%v has newer data and goes first", from.Host)
+	return database.PositionReport{}, fmt.Errorf("%v %w", from.Host, database.ErrSourceGoesFirst)
 }
 
 // Repair discards the changes that a primary lacks, by a copy. It goes on if the changes cannot be

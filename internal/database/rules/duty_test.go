@@ -82,6 +82,47 @@ func TestFailureIsForgivenAfterRepair(t *testing.T) {
 	}
 }
 
+func TestHostDefersOnlyIfItCanNeverFetch(t *testing.T) {
+	// sameOffset has a transaction that this host lacks, and lacks one of this host.
+	sameOffset := reportOf(3, 100)
+	sameOffset.GTIDSet, sameOffset.KnowsLineage = "0-2-100", true
+	for name, c := range map[string]struct {
+		source database.PositionReport
+		err    error
+		defers bool
+	}{
+		"it never fetches":        {reportOf(3, 120), database.ErrSourceGoesFirst, true},
+		"a retry can succeed":     {reportOf(3, 120), errors.New("connection reset"), false},
+		"the source is not ahead": {sameOffset, database.ErrSourceGoesFirst, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := taking(t, three)
+			n.Data.HaltedAt.GTIDSet = "0-1-100"
+			n.step(PositionReceived{addrOf(1), 7, c.source})
+			n.expect("Fetch", PositionReceived{addrOf(2), 7, reportOf(3, 90)})
+			_, effects := Step(Config{Self: addrOf(0), Synchronous: 1}, n.State, n.now, n.at, n.done(TaskDone{Err: c.err}))
+			request, _ := effects[0].(HaltAndReport)
+			if defers := request.Defers && request.Host == addrOf(1); defers != c.defers {
+				t.Errorf("effects %+v", effects)
+			}
+		})
+	}
+}
+
+func TestFailureIsForgivenWhenAnotherHostDefers(t *testing.T) {
+	n := newNode(t)
+	n.expect("Outcome", TakeFailed{TransitionID: 1, Err: errors.New("no lease")})
+	for i, c := range []struct {
+		token            uint64
+		defers, forgives bool
+	}{{8, false, false}, {7, true, false}, {8, true, true}, {8, true, false}} {
+		got := n.step(HaltRequested{Request: 1, Token: c.token, SystemID: "s", Defers: c.defers})
+		if strings.Contains(got, "Forgive") != c.forgives {
+			t.Errorf("request %d: %q", i, got)
+		}
+	}
+}
+
 // The duty hears of a failure, and gets its second attempt, even if no poll ever succeeds.
 func TestTakeFailsWithoutStatus(t *testing.T) {
 	n := &node{T: t, now: time.Unix(1e9, 0)}

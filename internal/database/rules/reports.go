@@ -2,6 +2,7 @@ package rules
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -31,7 +32,18 @@ func (s *step) haltRequest(host netip.Addr) HaltAndReport {
 	return HaltAndReport{Host: host, Token: s.Lease.Token, SystemID: s.Data.SystemID, Lineage: s.Data.Watermark.Lineage}
 }
 
-// deferToNewestHost ends a takeover that cannot get the newer data of another host, and tells that
+// fetchFailed ends the takeover. If another attempt can succeed, the source is not told: it may have
+// failed before, and would keep this host waiting while it fails again.
+func (s *step) fetchFailed(err error) {
+	err = fmt.Errorf("this host lacks transactions and cannot fetch them: %w", err)
+	if errors.Is(err, database.ErrSourceGoesFirst) {
+		s.deferToNewestHost(err)
+	} else {
+		s.abortTakeover(err)
+	}
+}
+
+// deferToNewestHost ends a takeover that can never get the newer data of another host, and tells that
 // host. Only a higher position counts, so that two hosts never hand the turn back and forth.
 func (s *step) deferToNewestHost(err error) {
 	if best, found := s.bestSource(s.reportsToUse()); found && best.Position.Compare(s.Data.HaltedAt.Position) > 0 {

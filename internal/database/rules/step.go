@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"fmt"
 	"time"
 )
 
@@ -222,7 +221,7 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 		s.halted(ev)
 	case Fetching:
 		if ev.Err != nil {
-			s.deferToNewestHost(fmt.Errorf("this host lacks transactions and cannot fetch them: %w", ev.Err))
+			s.fetchFailed(ev.Err)
 			return
 		}
 		s.halted(ev)

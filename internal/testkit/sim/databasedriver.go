@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -113,8 +114,8 @@ func (d *driver) Follow(ctx context.Context, own database.PositionReport, from d
 
 func (d *driver) Fetch(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
 	return d.report(ctx, func() error {
-		if d.servers.Product.Volatile { // as with Redis, the host with newer data goes first
-			return modelserver.ErrFailed
+		if d.servers.Product.Volatile { // as with Redis
+			return fmt.Errorf("%v %w", from.Host, database.ErrSourceGoesFirst)
 		}
 		return d.servers.Fetch(d.host, own, from)
 	})
