@@ -99,6 +99,10 @@ func TestOutageEndsWithListener(t *testing.T) {
 					h.want(availability.Down, c.during)
 					h.listenerDown = false
 					h.pass(pollInterval, c.replies...)
+					if c.replies != nil { // these can be from the outage
+						h.want(availability.Down, c.during)
+						h.pass(outlasted, c.replies...)
+					}
 					h.want(c.state, c.after)
 					h.pass(time.Minute, c.replies...)
 					h.want(c.state, c.after)
@@ -106,6 +110,20 @@ func TestOutageEndsWithListener(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The only tester is not blamed for the failures of the outage.
+func TestListenerReturnsBeforeTheNextTest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newActiveHost(t, true, verdict{})
+		h.listenerDown = true
+		h.pass(time.Minute, fails)
+		h.listenerDown = false
+		h.pass(testInterval, fails)
+		h.want(availability.Down, problem.Unreached.Code)
+		h.pass(pollInterval, succeeds)
+		h.want(availability.Up, "")
+	})
 }
 
 // The next host may not have found yet that its listener is down, too.

@@ -35,7 +35,7 @@ type watch struct {
 	// failed is when a test last failed as expected, or the watch began.
 	failed time.Time
 	// byListener is that of the verdict. An earlier verdict of that kind holds until listenerKnown: by then, this
-	// host has found whether its own listener is down. No test prolongs that.
+	// host has found whether its own listener is down, and testers have tried it since its return. No test prolongs that.
 	byListener    bool
 	listenerKnown time.Time
 }
@@ -113,6 +113,9 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	isDownByTests := tested.IsDown()
 	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
 		w.listenerKnown = now
+		if len(tested.Tests) > 0 {
+			w.listenerKnown = now.Add(c.timeout + verdictOutlasts)
+		}
 	}
 	if m.verdict.ByListener && now.Before(w.listenerKnown) {
 		tested.Before = m.verdict.State
