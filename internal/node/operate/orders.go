@@ -404,11 +404,15 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 
 // keptDown returns a step for each service that a freeze would leave without a working host. An empty alias stands for all.
 func (c *Commands) keptDown(alias string) (steps []control.Step) {
-	servesSoon := func(c roster.Candidate) bool { return c.Serves() || c.IsAlive() && c.Role == roster.Starting }
+	takesOver := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting }
+	until := "no standby takes over until you run: mrkmctl unfreeze " + string(shell.Word(cmp.Or(alias, "all")))
 	for _, s := range roster.Services(c.View(), nil) {
-		if (alias == "" || alias == s.Name) && s.HasDuty() && !slices.ContainsFunc(s.Candidates, servesSoon) {
-			text := "NO HOST SERVES IT NOW, and no standby takes over until you run: mrkmctl unfreeze " + string(shell.Word(cmp.Or(alias, "all")))
-			steps = append(steps, control.Step{Alias: s.Name, Text: text})
+		switch {
+		case alias != "" && alias != s.Name, !s.HasDuty():
+		case slices.ContainsFunc(s.Candidates, takesOver): // the table can still have a dead host as active
+			steps = append(steps, control.Step{Alias: s.Name, Text: "a host is taking over. If that fails, " + until})
+		case !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves):
+			steps = append(steps, control.Step{Alias: s.Name, Text: "NO HOST SERVES IT NOW, and " + until})
 		}
 	}
 	return steps

@@ -473,6 +473,19 @@ func TestOrdersNameTheirHost(t *testing.T) {
 	})
 }
 
+// TestFreezeDuringTakeover: the takeover goes on, but nothing follows it.
+func TestFreezeDuringTakeover(t *testing.T) {
+	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].HangHooks()
+		c.Hosts[0].Kill()
+		time.Sleep(6 * time.Second)
+		steps, err := c.Hosts[2].Core().Order(t.Context(), control.Order{Action: control.Freeze, DryRun: true})
+		wantWords(t, fmt.Sprint(steps, err), "a host is taking over. If that fails, no standby takes over", "!NO HOST")
+		time.Sleep(2 * time.Minute)
+		return c.Hosts[2]
+	})
+}
+
 // TestFreezeOfServiceThatIsDown: the operator hears that the order prolongs the outage.
 func TestFreezeOfServiceThatIsDown(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
