@@ -93,7 +93,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = problem.FirstOf(mistake, c.loopbackOnly(ctx), c.scarceIDs(ctx), ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound())
+	x.Mistake = problem.FirstOf(mistake, c.scarceIDs(ctx), ex.smallDisk(ctx, c), c.loopbackOnly(ctx), ex.data.unreadableLostAndFound())
 	if row, err = c.values(ctx, 1, accessQuery); err == nil && row[0] != "" {
 		x.Access = strings.Split(row[0], "\n")
 	}
