@@ -132,8 +132,8 @@ func (m *mishap) lacksStandby(alias string, all []*mishap) bool {
 	}
 	isCut := m.network && !m.doubtful
 	isUncheckedBackend := m.doubtful && !m.network && !mixedAliases[i].checked
-	blinds := func(o *mishap) bool { // a standby that is back in time takes over from a host that is still cut off
-		isBackInTime := isCut && m.ended.Sub(m.began) >= foundDead && m.ended.Sub(o.ended) > noticeWithin
+	blinds := func(o *mishap) bool { // a standby that is back in time takes over, and knows the last heartbeat if it ran on
+		isBackInTime := isCut && !o.stopsDaemon && m.ended.Sub(m.began) >= foundDead && m.ended.Sub(o.ended) > noticeWithin
 		return o == m || o.silent && o.overlaps(m) && !isBackInTime
 	}
 	couldSee := func(number int) bool {
