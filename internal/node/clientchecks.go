@@ -19,9 +19,10 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, Changed: c.Look,
-		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached,
+		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached, Refute: c.tester.Refute,
 		IsListenerDown: func(name string) bool { return c.IsListenerDown(name) }, WhyUnbound: c.whyUnbound,
 	})
+	c.Commands.Witnessed = c.tester.Witnessed
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)
 }

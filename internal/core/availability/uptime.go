@@ -10,6 +10,9 @@ import (
 // HandOver is the longest time between two periods of different hosts that are parts of one.
 const HandOver = 2 * time.Second
 
+// Takeover is that time if the first host was lost: only a test can end what client checks have found, and none runs meanwhile.
+const Takeover = 10 * time.Second
+
 // Period is a time in which a subject had one state.
 type Period struct {
 	Subject

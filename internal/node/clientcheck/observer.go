@@ -42,6 +42,8 @@ type Options struct {
 	IsListenerDown func(name string) bool
 	// WhyUnbound returns why nothing listens at the port that the client check of an alias tests, if this host can prove it.
 	WhyUnbound func(config.Duty) problem.Faults
+	// Refute is told of each alias whose clients this host serves: see [Tester.Refute].
+	Refute func(alias string)
 	// Changed is set when a problem has begun or ended.
 	Changed wake.Signal
 }
@@ -248,8 +250,11 @@ func (o *Observer) judge() (hasChecks bool) {
 		if w.judge(c, recall(o.State, c), o.inside(c, w), time.Now()) {
 			o.announce(alias, w.expected, len(w.problems) > 0)
 		}
-		if !w.keepsVerdict() {
-			remember(o.State, alias, w.verdict(time.Now()))
+		if v := w.verdict(time.Now()); !w.keepsVerdict() {
+			remember(o.State, alias, v)
+			if v == (verdict{}) {
+				o.Refute(alias)
+			}
 		}
 	}
 	return len(o.checks) > 0

@@ -64,7 +64,7 @@ type seriesID struct {
 // NewTester returns the tester of a host, and lets it handle polls.
 func NewTester(probe Probe, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
 	t := &Tester{probe: probe, state: file, polled: wake.New(), series: map[string]*series{}}
-	t.witness = witness{journal: notes, noted: map[string]notedVerdict{}}
+	t.witness = witness{journal: notes, noted: map[string]notedVerdict{}, unrefuted: map[string]availability.Period{}}
 	pollRequest.Handle(peers, t.handlePoll)
 	return t
 }
@@ -77,6 +77,7 @@ func (t *Tester) Apply(cfg *config.Config) {
 	for alias, s := range t.series {
 		if t.checks[alias].fingerprint != s.id.fingerprint {
 			delete(t.series, alias)
+			delete(t.witness.unrefuted, alias)
 		}
 	}
 }

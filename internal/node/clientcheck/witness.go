@@ -1,7 +1,9 @@
 package clientcheck
 
 import (
+	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -15,6 +17,8 @@ import (
 type witness struct {
 	journal *journal.Journal
 	noted   map[string]notedVerdict
+	// unrefuted has the latest period of each alias whose end no active host has told. It goes until the last poll.
+	unrefuted map[string]availability.Period
 }
 
 type notedVerdict struct {
@@ -25,6 +29,7 @@ type notedVerdict struct {
 
 // hear takes the verdict of a poll. It counts only while the tests of this host fail, too: failure is their error.
 func (w *witness) hear(alias string, active netip.Addr, v verdict, failure string, now time.Time) {
+	w.track(alias, v, now)
 	before, isNoted := w.noted[alias]
 	if isNoted && before.active != active {
 		w.end(alias, before.heard, now)
@@ -43,6 +48,35 @@ func (w *witness) hear(alias string, active netip.Addr, v verdict, failure strin
 		})
 	}
 	w.noted[alias] = notedVerdict{active: active, state: v.State, heard: now}
+}
+
+// track takes the verdict of a poll, whichever host is active.
+func (w *witness) track(alias string, v verdict, now time.Time) {
+	if v == (verdict{}) {
+		delete(w.unrefuted, alias)
+		return
+	}
+	p := w.unrefuted[alias]
+	if p.State != v.State || now.Sub(p.To) > availability.Takeover {
+		p = availability.Period{Subject: availability.OfService(alias), State: v.State, From: now.Add(-v.For)}
+	}
+	p.To = now
+	w.unrefuted[alias] = p
+}
+
+// Witnessed returns the harms that active hosts have told this tester, and whose end they have not.
+func (t *Tester) Witnessed() []availability.Period {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	bySubject := func(a, b availability.Period) int { return a.Subject.Compare(b.Subject) }
+	return slices.SortedFunc(maps.Values(t.witness.unrefuted), bySubject)
+}
+
+// Refute forgets the harm of an alias. A tester that has become the active host gets no poll that would end it.
+func (t *Tester) Refute(alias string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.witness.unrefuted, alias)
 }
 
 // expire ends the verdicts that no poll repeats. It reports whether others remain.

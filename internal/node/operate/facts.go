@@ -103,6 +103,8 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	if ended := c.ended.Load(); ended != nil {
 		r.Ended = (*ended)[:min(len(*ended), maxHarms)]
 	}
+	witnessed := c.Witnessed()
+	r.Witnessed = witnessed[:min(len(witnessed), maxHarms)]
 	if r.Hearing = c.hearing(); c.Listeners != nil {
 		r.Listeners = c.Listeners()
 	}

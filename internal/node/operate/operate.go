@@ -53,6 +53,8 @@ type Options struct {
 	Parts func() []problem.Problem
 	// GoneStatics returns the checked static names that have lost their last address.
 	GoneStatics func() []problem.Problem
+	// Witnessed returns [doctor.Facts.Witnessed].
+	Witnessed func() []availability.Period
 	// Listeners returns those of the load balancer; nil: there is none.
 	Listeners func() []doctor.Listener
 	// HasDNSPort reports whether the DNS server listens. It is set together with Listeners.

@@ -121,6 +121,10 @@ func (x *search) extendAcrossHosts() {
 	var ended []availability.Period
 	for _, h := range x.telling() {
 		ended = append(ended, h.Facts.Ended...)
+		for _, p := range h.Facts.Witnessed {
+			p.To = p.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
+			ended = append(ended, p)
+		}
 	}
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {

@@ -17,9 +17,13 @@ import (
 // recorded it. Each record ends with its tenure at the latest.
 func (s *story) testedRecords() (all []*record) {
 	latestOf := map[netip.Addr]*record{} // by tester
+	tenureOf := map[*record]*tenure{}
 	for _, e := range selected(s.events, func(e *Event) bool { return e.is(journal.Tested) }) {
 		if before := latestOf[e.Node]; before != nil {
-			before.to = earliest(before.to, latest(before.from, e.began()))
+			pollsEnded := e.Entry.Status == "" && e.Entry.Unnoticed > 0 // and no test has succeeded
+			if !pollsEnded || tenureOf[before].to.Sub(e.began()) > availability.HandOver {
+				before.to = earliest(before.to, latest(before.from, e.began()))
+			}
 		}
 		t := last(s.tenures, func(t *tenure) bool { return t.seen && t.node == e.Entry.Peer && t.has(e.Time) })
 		if t == nil || e.Entry.Status == "" {
@@ -31,7 +35,7 @@ func (s *story) testedRecords() (all []*record) {
 			state:   availability.ParseState(e.Entry.Status),
 			event:   s.asEventOfActive(e),
 		}
-		latestOf[e.Node], all = r, append(all, r)
+		latestOf[e.Node], tenureOf[r], all = r, t, append(all, r)
 	}
 	return all
 }

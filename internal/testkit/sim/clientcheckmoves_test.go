@@ -1,0 +1,198 @@
+package sim_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/testkit/sim"
+)
+
+// This file tests what client checks report when a service changes its host.
+
+// TestMovesRaiseNoAlarm: tests that fail while a service moves count for neither host.
+func TestMovesRaiseNoAlarm(t *testing.T) {
+	slowCloud := func(c *sim.Cluster) { c.InCloud(); c.Cloud.Set(sim.CloudFaults{Move: 4 * time.Second}) }
+	for name, change := range map[string]func(*sim.Cluster){"hook": attaches, "cloud": slowCloud} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, func(c *sim.Cluster) { change(c); clientCheck(goodCheck)(c) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				isQuiet := func(hosts ...*sim.Host) func() string {
+					return func() string {
+						for _, h := range hosts {
+							wantProblem(t, h, problem.Unreached.Row, 0)
+							wantProblem(t, h, problem.PartlyUnreached.Row, 0)
+						}
+						return ""
+					}
+				}
+				c.Hosts[0].Break()
+				c.Holds(15*time.Second, "a service fails", isQuiet(c.Hosts...))
+				c.Hosts[0].Mend()
+				time.Sleep(5 * time.Second)
+				c.Hosts[1].Kill()
+				c.Holds(15*time.Second, "a host dies", isQuiet(c.Hosts[0], c.Hosts[2]))
+				return c.Hosts[0]
+			})
+		})
+	}
+}
+
+// TestMoveEndsOutage: the failures at the old host do not count for the new one.
+func TestMoveEndsOutage(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		blockAt(c, c.Hosts[0], sim.Dropped)
+		blocked := time.Now()
+		time.Sleep(20 * time.Second)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		moved := time.Now()
+		c.Within(recovered+time.Second, "up", hasState(t, next, availability.Up)) // for a second, a host shows the facts that it has
+		c.Holds(10*time.Second, "up", hasState(t, next, availability.Up))
+		wantTesters(t, c, 0, 2)
+		wantPeriod(t, next, availability.Down, blocked, moved)
+		return next
+	})
+}
+
+// TestDownUntilATestSucceeds: neither a move nor a restart ends an outage that they do not cure.
+func TestDownUntilATestSucceeds(t *testing.T) {
+	restart := func(i int) func(*testing.T, *sim.Cluster) *sim.Host {
+		return func(_ *testing.T, c *sim.Cluster) *sim.Host {
+			c.Hosts[i].Kill()
+			c.Hosts[i].Start()
+			return c.Hosts[0]
+		}
+	}
+	for name, change := range map[string]func(*testing.T, *sim.Cluster) (active *sim.Host){
+		"the active host restarts": restart(0),
+		"a tester restarts":        restart(1),
+		"a move": func(t *testing.T, c *sim.Cluster) *sim.Host {
+			if _, err := move(t, c, c.Hosts[1]); err != nil {
+				t.Fatal(err)
+			}
+			return c.Hosts[1]
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+				c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Dropped })
+				blocked := time.Now()
+				time.Sleep(10 * time.Second)
+				active := change(t, c)
+				c.Holds(15*time.Second, "not up", func() string {
+					a := active.Core().Assess(t.Context())
+					if a.Standing(availability.OfService(sim.Service)).State == availability.Up {
+						return a.Verdict().Text
+					}
+					return ""
+				})
+				c.World.SetWays(nil)
+				opened := time.Now()
+				time.Sleep(noticed)
+				wantWords(t, wantPeriod(t, active, availability.Down, blocked, opened), "timed out", "!degraded")
+				return active
+			})
+		})
+	}
+}
+
+// TestBlockedHostTurnedOff: the outage stays in the history although the journal of its host is gone.
+func TestBlockedHostTurnedOff(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		blockAt(c, c.Hosts[0], sim.Refused)
+		blocked := time.Now()
+		time.Sleep(30 * time.Second)
+		c.Hosts[0].Kill()
+		c.Within(noticed, "a takeover", func() string { return c.Acts(next) })
+		served := time.Now()
+		time.Sleep(20 * time.Second)
+		text := wantPeriod(t, next, availability.Down, blocked, served)
+		t.Log(text)
+		wantWords(t, text, "other hosts cannot reach mysql-server on server-01: connection refused")
+		return next
+	})
+}
+
+// TestMoveEndsFirewall: the history does not blame the next host, whose first test succeeds.
+func TestMoveEndsFirewall(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Refused)
+		blocked := time.Now()
+		time.Sleep(10 * time.Second)
+		if _, err := move(t, c, c.Hosts[1]); err != nil {
+			t.Fatal(err)
+		}
+		ended := time.Now()
+		time.Sleep(5 * time.Second)
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, ended), "server-01 served no clients", "!server-02 served no clients")
+		return c.Hosts[1]
+	})
+}
+
+// TestDegradedAcrossAMove: a move that helps nobody does not make the fault younger.
+func TestDegradedAcrossAMove(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next, began := c.Hosts[1], time.Now()
+		setWayOf(c, c.Hosts[2], sim.Refused)
+		time.Sleep(20 * time.Second)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(12 * time.Second)
+		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for 3")
+		wantWords(t, historySince(t, next, began), "mysql-server is degraded", "!was degraded", "!2 times")
+		return next
+	})
+}
+
+// TestNewFaultSoonAfterAMove: what the next host has heard as a tester ends when it serves.
+func TestNewFaultSoonAfterAMove(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		setWayOf(c, next, sim.Refused)
+		time.Sleep(time.Minute)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		setWayOf(c, c.Hosts[2], sim.Refused)
+		time.Sleep(noticed)
+		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for 4 s")
+		return next
+	})
+}
+
+// TestOutageOutlastsItsHost: the standbys know when it began.
+func TestOutageOutlastsItsHost(t *testing.T) {
+	for name, end := range map[string]func(*sim.Host){"shut down": (*sim.Host).Shutdown, "turned off": (*sim.Host).Kill} {
+		for _, after := range []time.Duration{20 * time.Second, 20400 * time.Millisecond} {
+			t.Run(fmt.Sprint(name, " after ", after), func(t *testing.T) {
+				oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+					c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Refused })
+					blocked := time.Now()
+					time.Sleep(after)
+					end(c.Hosts[0])
+					for range 8 {
+						time.Sleep(2 * time.Second)
+						for _, h := range c.Hosts[1:] {
+							if v := h.Core().Assess(t.Context()).Verdict(); !v.Since.IsZero() && v.Since.Sub(blocked).Abs() > 2*time.Second {
+								t.Errorf("after %v: %s", time.Since(blocked), v.Headline(time.Now()))
+							}
+						}
+					}
+					wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for")
+					c.World.SetWays(nil)
+					opened := time.Now()
+					time.Sleep(noticed)
+					wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), "1 outage")
+					return c.Hosts[1]
+				})
+			})
+		}
+	}
+}
