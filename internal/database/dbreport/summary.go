@@ -55,7 +55,7 @@ type Summary struct {
 	Why string `json:"why,omitempty"`
 	// Unready is why a takeover by this host would probably fail.
 	Unready string `json:"unready,omitempty"`
-	// Foreign reports that the host has the data of another database.
+	// Foreign reports that the data of the host are not known to belong to the database.
 	Foreign bool `json:"foreign,omitempty"`
 	// Missing are the hosts whose reports a takeover waits for. One of them is enough to go on.
 	Missing []netip.Addr `json:"missing,omitempty"`

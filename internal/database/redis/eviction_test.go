@@ -77,7 +77,7 @@ func TestEvictedTimelineIsNamed(t *testing.T) {
 				t.Errorf("data without a proof count, or would be replaced: %+v", a)
 			}
 			blamesEviction := strings.Contains(a.Why, "evicted") && strings.Contains(a.Why, policy)
-			if strings.Contains(a.Why, "another database") || !strings.Contains(a.Why, timelineKey) ||
+			if strings.Contains(a.Why, "lack the identifier") || !strings.Contains(a.Why, timelineKey) ||
 				blamesEviction != (policy == "allkeys-random") {
 				t.Errorf("%s: %s", policy, a.Why)
 			}

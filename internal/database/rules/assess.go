@@ -1,7 +1,7 @@
 package rules
 
 import (
-	"cmp"
+	"errors"
 	"slices"
 
 	"murakumo/internal/database"
@@ -53,7 +53,7 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	case systemID == "":
 		return intact
 	case server.SystemID != systemID:
-		return foreign(cmp.Or(server.Unidentified, "it has the data of another database"))
+		return foreign(whyNotOurs(server).Error())
 	case server.NeverJoined:
 		return foreign("its data were not copied from this database. " +
 			"They have the same identifier, as those of hosts made from one image")
@@ -87,6 +87,20 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 		return Assessment{Grade: Unproven, Why: why, Usable: true, OnlyAcksUnproven: true}
 	}
 	return intact
+}
+
+// whyNotOurs returns what is proved about a server without the identifier of the database. Another
+// identifier does not prove another database: a new installation has one, too.
+func whyNotOurs(server database.Status) error {
+	switch {
+	case server.Empty, server.RepairIncomplete:
+		return server.NoCopy()
+	case server.Unidentified != "":
+		return errors.New(server.Unidentified)
+	case server.SystemID == "":
+		return errors.New("its server has not said which data it has")
+	}
+	return errors.New("its data lack the identifier of this database")
 }
 
 // assess grades the data of this host.

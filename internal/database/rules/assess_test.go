@@ -201,3 +201,23 @@ func TestUnidentifiedDataAfterHalt(t *testing.T) {
 		t.Errorf("it is %v: %s", n.Phase, n.Wait.Why)
 	}
 }
+
+// Data without the identifier of the database can be none, unread ones, or those of a new installation.
+func TestOtherDataAreNamedAsProved(t *testing.T) {
+	for want, server := range map[string]database.Status{
+		"no complete copy":       {Empty: true, Up: true},
+		"has not said which":     {},
+		"a key is missing":       {SystemID: "none", Up: true, Unidentified: "a key is missing"},
+		"lack the identifier of": {SystemID: "8", Up: true},
+	} {
+		n := newNode(t)
+		if why := Assess(server, n.Data.SystemID, Watermark{}, 1).Why; !strings.Contains(why, want) {
+			t.Errorf("the assessment is %q, want %q", why, want)
+		}
+		n.step(Polled{server})
+		_, effects := Step(Config{Self: addrOf(0), Synchronous: 1}, n.State, n.now, n.at, Take{Token: 7, Topology: topologyOf(0, 0, 6, three)})
+		if outcome, _ := effects[0].(Outcome); outcome.Err == nil || !strings.Contains(outcome.Err.Error(), want) {
+			t.Errorf("the takeover has the effects %v, want %q", effects, want)
+		}
+	}
+}

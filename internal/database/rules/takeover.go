@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -94,7 +93,7 @@ func (s *step) beginTakeover() {
 	case s.isSuperseded():
 		s.refuseTakeover(errSuperseded)
 	case s.Data.SystemID != "" && !s.hasOurData():
-		s.refuseTakeover(errors.New(cmp.Or(s.Server.Unidentified, "this host has the data of another database")))
+		s.refuseTakeover(whyNotOurs(s.Server))
 	case s.canKeepRunningPrimary():
 		s.keepRunningPrimary()
 	case s.neverJoinedFor(s.Lease.Topology):
