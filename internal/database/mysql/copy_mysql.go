@@ -98,7 +98,7 @@ func (cp *copier) initialize(ctx context.Context) error {
 	args = append(args, "--initialize-insecure", "--datadir="+cp.dir.Unfinished())
 	out, err := combinedOutput(cp.install.owner.Command(ctx, cp.install.program, args...))
 	if err != nil {
-		why := lastError(out)
+		why := quoteErrors(out)
 		err = fmt.Errorf("%s: %w: %s",
 			filepath.Base(cp.install.program), err, cmp.Or(why, service.LastLine(string(out))))
 	}

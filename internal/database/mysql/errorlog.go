@@ -52,19 +52,36 @@ func beforeClients(log []byte) []byte {
 // MySQL writes a number and a subsystem before the text.
 var startError = regexp.MustCompile(`^(?:[\d:.TZ+ -]+ [01]|\S+:) \[ERROR\] (?:\[\S+\] )*(.*)`)
 
-// lastError returns the last informative error of a start.
-func lastError(log []byte) (found string) {
+// startErrors returns the first and the last informative error of the latest start that has any.
+func startErrors(log []byte) (first, last string) {
+	isNewStart := true
 	for line := range bytes.Lines(beforeClients(log)) {
 		var text string
 		if match := startError.FindSubmatch(line); match != nil {
-			text = string(match[1])
+			text = strings.TrimSpace(string(match[1]))
 		}
-		text = strings.TrimSpace(text)
-		if text != abortMessage && text != "" {
-			found = text
+		switch {
+		case text == "":
+		case text == abortMessage:
+			isNewStart = true
+		case isNewStart:
+			first, last, isNewStart = text, text, false
+		default:
+			last = text
 		}
 	}
-	return found
+	return first, last
+}
+
+// quoteErrors returns for people the errors of a start, or "". The first one mostly has the cause,
+// and the others follow from it. But a server outlives some errors, so the last one is there, too.
+func quoteErrors(log []byte) string {
+	first, last := startErrors(log)
+	if first == last {
+		return last
+	}
+	first, _, _ = strings.Cut(first, " Please ") // it can advise to delete files
+	return strings.TrimSuffix(first, ".") + "; last error: " + last
 }
 
 var (
@@ -85,7 +102,7 @@ func explainFailedStart(log []byte) string {
 	if text := innoDBError(log); text != "" {
 		return "InnoDB: " + text
 	}
-	return lastError(log)
+	return quoteErrors(log)
 }
 
 // needsEarlierLog reports whether the data came back without their binary log. MariaDB then advises
@@ -97,7 +114,7 @@ func needsEarlierLog(log []byte) bool {
 // innoDBError returns why InnoDB has not started, or "" if the start has failed for another reason.
 func innoDBError(log []byte) string {
 	first := firstOfInnoDB.FindSubmatch(beforeClients(log))
-	if first == nil || !withoutInnoDB.MatchString(lastError(log)) {
+	if _, last := startErrors(log); first == nil || !withoutInnoDB.MatchString(last) {
 		return ""
 	}
 	return string(first[1])

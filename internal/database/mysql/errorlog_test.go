@@ -16,7 +16,7 @@ func TestLastError(t *testing.T) {
 		"2026-01-02  3:04:05 0 [Note] Starting\n2026-01-02  3:04:05 0 [ERROR] unknown variable 'x=1'\n2026-01-02  3:04:05 0 [ERROR] Aborting\n",
 		"2026-01-02T03:04:05.6Z 0 [ERROR] [MY-000067] [Server] unknown variable 'x=1'\n2026-01-02T03:04:05.6Z 0 [ERROR] [MY-010119] [Server] Aborting\n",
 	} {
-		if got := lastError([]byte(log)); got != "unknown variable 'x=1'" {
+		if got := quoteErrors([]byte(log)); got != "unknown variable 'x=1'" {
 			t.Errorf("got %q", got)
 		}
 	}
@@ -122,5 +122,27 @@ func TestDoesNotStart(t *testing.T) {
 	}
 	if _, err := s.HaltReplication(t.Context()); !doesNotStart.In(problem.FaultsIn(err)) || !strings.Contains(err.Error(), "unknown variable 'no_such_setting=1'") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// TestFirstAndLastError: the first error mostly has the cause, but a server can outlive it and end for another one.
+func TestFirstAndLastError(t *testing.T) {
+	const at, denied = "2026-01-02  3:04:05 0 [ERROR] ", `mariadbd: File '/var/lib/mysql/aria_log_control' not found (Errcode: 13 "Permission denied")`
+	for _, c := range []struct {
+		errors []string
+		want   string
+	}{
+		{[]string{denied, "Plugin 'Aria' registration as a STORAGE ENGINE failed.", "Failed to initialize plugins.", "Aborting"},
+			denied + "; last error: Failed to initialize plugins."},
+		{[]string{"Couldn't load plugins from 'x.so'.", "unknown variable 'x=1'", "Aborting"},
+			"Couldn't load plugins from 'x.so'; last error: unknown variable 'x=1'"},
+		{[]string{"InnoDB: a file exists. Please delete it.", "Failed to initialize plugins."},
+			"InnoDB: a file exists; last error: Failed to initialize plugins."},
+		{[]string{denied, "Aborting", "unknown variable 'x=1'", "Aborting"}, "unknown variable 'x=1'"}, // two starts
+		{[]string{denied, denied}, denied},
+	} {
+		if got := explainFailedStart([]byte(at + strings.Join(c.errors, "\n"+at) + "\n")); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
 	}
 }
