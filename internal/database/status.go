@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strconv"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -25,6 +26,15 @@ func PresenceOf(found bool) Presence {
 		return Present
 	}
 	return Absent
+}
+
+// ParsePort returns the [Status.Port] that a server reports as text.
+func ParsePort(text string) uint16 {
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return 0
+	}
+	return uint16(port)
 }
 
 // Status is the result of a poll of the local server.
@@ -49,7 +59,9 @@ type Status struct {
 	Unidentified string
 	// ConnInfo is what other servers need to connect, such as port and password. Only drivers read it.
 	ConnInfo string
-	Up       bool
+	// Port is the TCP port that a running server reports, or 0. It is only for operators.
+	Port uint16
+	Up   bool
 	// Presence is what is proved about the process of a server that is not Up. It is only for operators.
 	Presence Presence
 	// RunID changes with each start of the server, also when it restarts by itself after a crash.

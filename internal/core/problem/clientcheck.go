@@ -107,6 +107,19 @@ type DNSAddresses struct {
 	Bound  []string
 }
 
+// DatabaseElsewhere is why a client check of a database gets no answer.
+var DatabaseElsewhere = DefineFault[DatabasePorts](FaultRow{
+	Code: "database-elsewhere", Title: "a database server has another port than its client check",
+	Reason: "nothing listens at {tested}, and the database server has port {port}",
+	Remedy: "Give the server on each host, its clients and client-check the same port. If a pooler or proxy is meant to listen at {tested}, start that instead.",
+})
+
+// DatabasePorts are where a client check connects, and the port of the server.
+type DatabasePorts struct {
+	Tested netip.AddrPort
+	Port   uint16
+}
+
 // Tests are the client checks of an alias at its virtual IP. Peers have that result, or do not test.
 type Tests struct {
 	Alias, Detail string

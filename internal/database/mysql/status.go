@@ -42,6 +42,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	st.Up = true
 	st.Writable = writable
 	st.ConnInfo = "port=" + port[0]
+	st.Port = database.ParsePort(port[0])
 	st.RunID = sr.process.runID()
 	st.SyncGroup.Acks = -1
 	if strings.EqualFold(port[1], "yes") {

@@ -50,6 +50,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	st.Writable = row[0] == "false"
 	st.SystemID = row[1]
 	st.ConnInfo = "port=" + row[5]
+	st.Port = database.ParsePort(row[5])
 	st.Source, st.SourceTimeline = sourceOf(row[2])
 	st.Streaming = row[3] == "true"
 	st.NeverJoined = row[7] == "false" // each primary creates the role, and its replicas get it with the data
