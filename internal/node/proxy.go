@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"syscall"
+	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -20,25 +21,30 @@ import (
 func (n *Node) Proxies() []control.Proxy {
 	var all []control.Proxy
 	for _, s := range n.proxy.Stats() {
-		p := control.Proxy{
-			Name: s.Name, Network: "tcp", Listen: s.Listen, Algorithm: s.Algorithm.String(), Error: s.Error, Unresolved: s.Unresolved,
-			Open: s.Open, Total: s.Total, Rejected: s.Rejected, Backends: []control.ProxyBackend{},
-		}
-		if s.UDP {
-			p.Network = "udp"
-		}
-		if s.To.Name != "" {
-			p.To = fmt.Sprintf("%s:%d", s.To.Name, s.To.Port)
-		}
-		for _, b := range s.Backends {
-			p.Backends = append(p.Backends, control.ProxyBackend{
-				Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Proven: b.PassesCheck(), Status: b.Status, Retry: b.Retry, Error: b.Why,
-				Open: b.Active, Total: b.Total, Failures: b.Failures, Sent: b.Sent, Received: b.Received, Connect: b.Connect.Seconds(),
-			})
-		}
-		all = append(all, p)
+		all = append(all, proxyOf(s))
 	}
 	return all
+}
+
+// proxyOf returns a listener as the API has it.
+func proxyOf(s proxy.Stats) control.Proxy {
+	p := control.Proxy{
+		Name: s.Name, Network: "tcp", Listen: s.Listen, Algorithm: s.Algorithm.String(), Error: s.Error, Unresolved: s.Unresolved,
+		Open: s.Open, Total: s.Total, Rejected: s.Rejected, Backends: []control.ProxyBackend{},
+	}
+	if s.UDP {
+		p.Network = "udp"
+	}
+	if s.To.Name != "" {
+		p.To = fmt.Sprintf("%s:%d", s.To.Name, s.To.Port)
+	}
+	for _, b := range s.Backends {
+		p.Backends = append(p.Backends, control.ProxyBackend{
+			Address: b.Addr, Name: b.Name, Weight: b.Weight, Backup: b.Backup, Proven: b.PassesCheck(), Status: b.Status, Retry: b.Retry, Error: b.Why,
+			Open: b.Active, Total: b.Total, Failures: b.Failures, Sent: b.Sent, Received: b.Received, Connect: b.Connect.Seconds(),
+		})
+	}
+	return p
 }
 
 // maxToldBackends bounds the facts of a host with many backends.
@@ -47,22 +53,32 @@ const maxToldBackends = 256
 // listeners returns what this host tells the others of its load balancer. If there are too many
 // backends, each listener keeps its share, and those that fail go first.
 func (n *Node) listeners() (all []doctor.Listener) {
-	proxies := n.Proxies()
-	for _, p := range proxies[:min(len(proxies), doctor.MaxListeners)] {
+	isUp := func(b proxy.BackendStats) bool { return b.Status == "up" }
+	stats := n.proxy.Stats()
+	for _, s := range stats[:min(len(stats), doctor.MaxListeners)] {
+		p := proxyOf(s)
 		l := doctor.Listener{Name: p.Name, Network: p.Network, Listen: p.Listen, To: p.To, Error: p.Error, Open: p.Open}
-		if l.Omitted = max(0, len(p.Backends)-max(1, maxToldBackends/len(proxies))); l.Omitted > 0 {
-			up := slices.DeleteFunc(slices.Clone(p.Backends), func(b control.ProxyBackend) bool { return !b.IsUp() })
-			p.Backends = append(slices.DeleteFunc(p.Backends, control.ProxyBackend.IsUp), up...)
+		if l.Omitted = max(0, len(s.Backends)-max(1, maxToldBackends/len(stats))); l.Omitted > 0 {
+			up := slices.DeleteFunc(slices.Clone(s.Backends), func(b proxy.BackendStats) bool { return !isUp(b) })
+			s.Backends = append(slices.DeleteFunc(s.Backends, isUp), up...)
 		}
-		for _, b := range p.Backends[:len(p.Backends)-l.Omitted] {
+		for _, b := range s.Backends[:len(s.Backends)-l.Omitted] {
 			l.Backends = append(l.Backends, doctor.Backend{
-				Address: b.Address, Name: b.Name, Backup: b.Backup, Status: b.Status, Error: b.Error, Open: b.Open,
-				Ready: b.IsUp() && b.Proven && b.Weight > 0,
+				Address: b.Addr, Name: b.Name, Backup: b.Backup, Status: b.Status, Error: b.Why, Open: b.Active,
+				Ready: isUp(b) && b.PassesCheck() && b.Weight > 0, PassedAgo: secondsSince(b.PassedAt), FailingFor: secondsSince(b.FailingSince),
 			})
 		}
 		all = append(all, l)
 	}
 	return all
+}
+
+// secondsSince returns an age for other hosts, and 0 for the zero time.
+func secondsSince(t time.Time) float64 {
+	if t.IsZero() {
+		return 0
+	}
+	return max(time.Since(t).Round(time.Millisecond), time.Millisecond).Seconds()
 }
 
 // proxyProblems returns what is wrong with the listeners. One that listens on a virtual IP has the

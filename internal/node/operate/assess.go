@@ -56,7 +56,11 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 		life := c.Gossip.Life(h.Address)
 		h.Name, h.Heard = cmp.Or(h.Name, c.State.Name(h.Address)), life.Last
 		h.Watched = !life.Far && life.Last.After(life.Asked)
-		if received := others[h.Address].received; received.After(h.Heard) {
+		received := others[h.Address].received
+		if !received.IsZero() {
+			h.FactsAge = time.Since(received)
+		}
+		if received.After(h.Heard) {
 			h.Heard = received
 		}
 		h.Unanswered = others[h.Address].missed > 0

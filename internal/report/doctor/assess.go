@@ -39,6 +39,8 @@ type Host struct {
 	Untold *problem.Typed[problem.None]
 	// Unanswered reports that the host has not answered the latest request, so its facts may be outdated.
 	Unanswered bool
+	// FactsAge is how long ago its facts came.
+	FactsAge time.Duration
 	// Heard is when its last heartbeat or answer came; zero: none came to this daemon.
 	Heard time.Time
 	// Watched reports that this host asks it for heartbeats, and has had some. Otherwise Heard can be long before a failure.

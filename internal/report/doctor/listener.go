@@ -38,6 +38,10 @@ type Backend struct {
 	Open    int64          `json:"open,omitempty"`
 	// Ready reports that its latest check has passed, and that it would get clients.
 	Ready bool `json:"ready,omitempty"`
+	// PassedAgo is the age of its latest good check, and FailingFor that of its first failure; 0: that is not known.
+	// They are in seconds, since the clocks of hosts differ.
+	PassedAgo  float64 `json:"passed_ago,omitempty"`
+	FailingFor float64 `json:"failing_for,omitempty"`
 }
 
 // isAt reports whether the listener gets the clients of another one, whose address is a virtual IP.
@@ -169,10 +173,18 @@ func (a Assessment) Shunning(alias string, c roster.Candidate) string {
 	return ""
 }
 
-// hasBackend reports whether a host has told that a backend of a listener is ready.
-func (h *Host) hasBackend(listener string) bool {
+// agesDiffer is by how many seconds the ages that two hosts tell must differ to prove an order: facts take time to travel.
+const agesDiffer = 1
+
+// hasBackend reports whether a backend of a listener is ready on a host, by a check that is newer than the failures
+// of these backends elsewhere. A standby has no clients, so it learns of a shared fault only at its next check.
+func (h *Host) hasBackend(listener string, failing []Backend) bool {
+	isProven := func(b Backend) bool {
+		age := b.PassedAgo + h.FactsAge.Seconds() + agesDiffer
+		return b.Ready && b.PassedAgo > 0 && !slices.ContainsFunc(failing, func(f Backend) bool { return f.FailingFor < age })
+	}
 	return h != nil && h.Untold == nil && slices.ContainsFunc(h.Facts.Listeners, func(l Listener) bool {
-		return l.Name == listener && slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.Ready })
+		return l.Name == listener && slices.ContainsFunc(l.Backends, isProven)
 	})
 }
 

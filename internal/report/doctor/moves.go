@@ -15,7 +15,7 @@ import (
 // This file decides which remedies advise a move.
 
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
-// for a listener at a virtual IP that has no backend, if the standbys have one, and likewise for a resolver.
+// for a listener at a virtual IP that has no backend, if the standbys have found one since, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
 	for _, s := range services {
@@ -25,7 +25,9 @@ func (x *search) adviseMoves(services []Service) {
 	}
 	for _, f := range x.found {
 		standbys := moveTargets(byName[f.Alias], f.Host)
-		lacksBackend := func(c roster.Candidate) bool { return !x.hosts[c.Address].hasBackend(f.Arguments["listener"]) }
+		lacksBackend := func(c roster.Candidate) bool {
+			return !x.hosts[c.Address].hasBackend(f.Arguments["listener"], x.failingBackends(f))
+		}
 		switch {
 		case availability.IsOfResolver(f.Problem):
 			x.adviseOtherResolver(f, byName, harmAfter)

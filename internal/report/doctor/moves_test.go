@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestResolverAtVirtualIP: its fault is news about the service. A move is offered only towards a resolver that is up.
@@ -85,7 +86,7 @@ func TestNoMoveTowardsFault(t *testing.T) {
 // TestMoveTowardsSmallFault: a fault that harms some clients on the next host is worth the end of an outage, but no mere try.
 func TestMoveTowardsSmallFault(t *testing.T) {
 	const uses = ` {"resolver":true,"resolver_of":["shop"]}`
-	const hasBackend = `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true}]}]}`
+	const hasBackend = `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true,"passed_ago":1}]}]}`
 	const small, large = "raise web-2 clients-reset listener=other alias=shop", "raise web-2 not-listening listener=other alias=shop"
 	for fault, endsOutage := range map[string]bool{
 		"no-backend listener=front alias=shop": true,
@@ -104,6 +105,35 @@ func TestMoveTowardsSmallFault(t *testing.T) {
 			if slices.ContainsFunc(all, advises) != moves {
 				t.Errorf("%s, and %q: advice to move is %v, want %v", fault, onNext, !moves, moves)
 			}
+		}
+	}
+}
+
+// TestMoveNeedsNewerCheck: a standby has no clients, so it learns of a shared fault only at its next check.
+func TestMoveNeedsNewerCheck(t *testing.T) {
+	const fails = `{"status":"failing","error":"refused","failing_for":4}`
+	for name, c := range map[string]struct {
+		active, standby string
+		factsAge        time.Duration
+		moves           bool
+	}{
+		"passed since":            {fails, `{"ready":true,"passed_ago":2}`, 0, true},
+		"passed before":           {fails, `{"ready":true,"passed_ago":4.5}`, 0, false},
+		"passed at about then":    {fails, `{"ready":true,"passed_ago":3.8}`, 0, false},
+		"told long ago":           {fails, `{"ready":true,"passed_ago":2}`, 3 * time.Second, false},
+		"before the last failure": {`{"status":"failing","error":"refused","failing_for":60},` + fails, `{"ready":true,"passed_ago":5}`, 0, false},
+		"earlier standby":         {fails, `{"ready":true}`, 0, false},
+		"earlier active host":     {`{"status":"failing","error":"refused"}`, `{"ready":true,"passed_ago":2}`, 0, false},
+	} {
+		s := newStory(t)
+		s.read("raise web-1 no-backend listener=front alias=shop")
+		s.read(`facts web-1 {"listeners":[{"name":"front","backends":[` + c.active + `]}]}`)
+		s.read(`facts web-2 {"listeners":[{"name":"front","backends":[` + c.standby + `]}]}`)
+		s.host("web-2").FactsAge = c.factsAge
+		s.outcome()
+		advises := func(f Finding) bool { return strings.Contains(f.Remedy, "mrkmctl move shop") }
+		if slices.ContainsFunc(Assess(s.Cluster).All(), advises) != c.moves {
+			t.Errorf("%s: advice to move is %v", name, !c.moves)
 		}
 	}
 }

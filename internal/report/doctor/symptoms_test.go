@@ -24,7 +24,7 @@ func TestClientCheckBesideFault(t *testing.T) {
 	}{
 		{name: "no backend anywhere", lines: []string{"raise web-1" + noBackend, "raise web-2" + noBackend}, first: "no-backend"},
 		{name: "a backend on the standby", first: "no-backend", moves: true,
-			lines: []string{"raise web-1" + noBackend, `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true}]}]}`}},
+			lines: []string{"raise web-1" + noBackend, `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true,"passed_ago":1}]}]}`}},
 		{name: "no socket", lines: []string{"raise web-1 not-listening listener=front alias=shop"}, first: "not-listening"},
 		{name: "the only resolver", lines: []string{resolves, "raise web-1 no-names"}, first: "no-names"},
 		{name: "a resolver on the standby", first: "no-names", moves: true,

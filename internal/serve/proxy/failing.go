@@ -14,6 +14,8 @@ func (p *Pool) NoteCheck(b *Backend, began time.Time, failed bool) {
 	defer p.mu.Unlock()
 	if failed {
 		b.noteFailure(began)
+	} else {
+		b.passedAt = began
 	}
 	b.suspect = failed
 	b.forgetIfRecovered()

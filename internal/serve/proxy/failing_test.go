@@ -177,3 +177,13 @@ func TestLookupBeforeListening(t *testing.T) {
 		t.Errorf("got %v", all)
 	}
 }
+
+// TestPassedAt: a check that fails leaves the time of the last good one.
+func TestPassedAt(t *testing.T) {
+	p, b, good := NewPool(0), &Backend{}, time.Unix(10, 0)
+	p.NoteCheck(b, good, false)
+	p.NoteCheck(b, good.Add(time.Second), true)
+	if got := p.State(b).PassedAt; !got.Equal(good) {
+		t.Errorf("passed at %v", got)
+	}
+}

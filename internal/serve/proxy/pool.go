@@ -70,6 +70,7 @@ type Backend struct {
 	fullSince    time.Time // when a check has first found it full
 	fullChecks   int       // how many checks have set it since then
 	suspect      bool      // its latest check has failed
+	passedAt     time.Time // see [State]
 	failingSince time.Time // see [State]
 	readmittedAt time.Time // zero once it has answered; see isOnTrial
 }
@@ -424,6 +425,8 @@ type State struct {
 	OnTrial bool
 	// FailingSince is when the first check or connection began that failed since it last worked, or zero.
 	FailingSince time.Time
+	// PassedAt is when the latest check began that has not failed, or zero.
+	PassedAt time.Time
 	// FullSince is since when it gets clients although its checks find no room there, or zero.
 	FullSince time.Time
 
@@ -434,7 +437,7 @@ type State struct {
 func (p *Pool) State(b *Backend) State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, OnTrial: b.isOnTrial()}
+	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
 	switch {
 	case b.gone:
 		s.Status = "gone"
