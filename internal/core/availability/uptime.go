@@ -57,20 +57,32 @@ func UptimeOf(subject Subject, periods []Period, from, now time.Time) Uptime {
 	return u
 }
 
-// Total returns how often anything had a state, and for how long. Periods that overlap count once.
+// Total returns how often anything had a state, and for how long. Periods that overlap count once,
+// and so do those of a listener that moves.
 func Total(periods []Period, state State, now time.Time) (times int, length time.Duration) {
 	var counted time.Time // until when
+	var before []Period
 	for _, p := range slices.SortedFunc(slices.Values(periods), func(a, b Period) int { return a.From.Compare(b.From) }) {
 		if p.State != state {
 			continue
 		}
 		if p.From.After(counted) {
-			times, counted = times+1, p.From
+			if !slices.ContainsFunc(before, p.takesOver) {
+				times++
+			}
+			before, counted = nil, p.From
 		}
+		before = append(before, p)
 		to := latest(counted, cmp.Or(p.To, now))
 		length, counted = length+to.Sub(counted), to
 	}
 	return times, length
+}
+
+// takesOver reports whether a period of a listener begins when one on another host has just ended.
+func (p Period) takesOver(before Period) bool {
+	hasMoved := p.Kind == Listener && before.Kind == Listener && p.Name == before.Name && p.Host != before.Host
+	return hasMoved && p.From.Sub(before.To) <= HandOver
 }
 
 func latest(a, b time.Time) time.Time {

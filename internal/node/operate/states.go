@@ -156,11 +156,12 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	}
 	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
 	look.Statics, look.Silent = statics, sight.Silent
-	look.Started, look.ServedHere = map[string]bool{}, map[string]bool{}
+	look.Started, look.ServedHere, look.OnDuty = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, s := range sight.Services {
 		own, _ := s.Candidate(self)
 		start := starts[s.Name]
 		look.Started[s.Name], look.ServedHere[s.Name] = start != nil, own.Serves() || start != nil && start.isOwn
+		look.OnDuty[s.Name] = own.HasDuty()
 	}
 	return look
 }

@@ -25,6 +25,8 @@ type Look struct {
 	// Started has the services that a host has begun to serve since the look before. It may have stopped again.
 	// ServedHere has those that this host serves, or has begun to.
 	Started, ServedHere map[string]bool
+	// OnDuty has the services whose virtual IPs bring clients to this host.
+	OnDuty map[string]bool
 	// Silent has the hosts that have just fallen silent.
 	Silent map[netip.Addr]time.Time
 	// Statics are the services among the standings that are static names, sorted.
@@ -45,6 +47,8 @@ type States struct {
 	ended map[subjectState]availability.Period
 	// tookOver has when a host has last begun to serve each service.
 	tookOver map[availability.Subject]time.Time
+	// duties has the latest time in which this host had the clients of each service.
+	duties map[string]duty
 	// harms has the latest look in which a problem has harmed a subject.
 	harms map[harm]time.Time
 }
@@ -123,9 +127,15 @@ func (s *States) Update(look Look) []Entry {
 	if s.first.IsZero() {
 		s.first = look.Time
 	}
+	s.noteDuties(look)
 	var changes []change
 	next := make(map[availability.Subject]noted, len(look.Standings))
 	for _, standing := range look.Standings {
+		if missed := s.missedOutage(standing, look); missed != nil {
+			changes = append(changes, missed...)
+			next[standing.Subject] = missed[len(missed)-1].noted
+			continue
+		}
 		c := changeTo(standing, look)
 		s.noteTakeover(c.Subject, look)
 		before, isOld := s.latest[c.Subject]
@@ -352,7 +362,7 @@ func (s *States) date(standing availability.Standing, cause problem.Problem, loo
 	if standing.State == availability.Down {
 		first = before.backTo
 	}
-	return slices.MaxFunc([]time.Time{standing.Since, first}, time.Time.Compare)
+	return slices.MaxFunc([]time.Time{standing.Since, first, s.clientsSince(standing.Subject, cause)}, time.Time.Compare)
 }
 
 // manyChanges is how many changes of one look can each have the text of their own cause.

@@ -1,6 +1,8 @@
 package journal
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -129,5 +131,47 @@ func TestBackendsFailInAnotherWay(t *testing.T) {
 	}
 	if got := s.Lasting()[0]; entries > 30 || got.From.Unix() != 10 || got.OrEarlier {
 		t.Errorf("%d entries in an hour, and %+v", entries, got)
+	}
+}
+
+// TestListenerAtVirtualIP: the virtual IP moves at second 20, and checks that have failed for a while decide at second 25.
+// Each host has the part of the outage in which it had the clients.
+func TestListenerAtVirtualIP(t *testing.T) {
+	front := availability.Standing{Subject: availability.Subject{Kind: availability.Listener, Name: "front"}, State: availability.Up}
+	for name, test := range map[string]struct {
+		before, after bool // the host has the virtual IP
+		since         int
+		want          []string
+	}{
+		"it came":               {false, true, 15, []string{"down 20"}},
+		"it came before":        {false, true, 22, []string{"down 22"}},
+		"it left":               {true, false, 15, []string{"down 15", "up 20"}},
+		"it left before":        {true, false, 22, nil},
+		"it left at about then": {true, false, 19, nil},
+		"it stayed":             {true, true, 15, []string{"down 15"}},
+		"it stayed away":        {false, false, 15, nil},
+	} {
+		var s States
+		update := func(look Look, onDuty bool) []Entry {
+			look.OnDuty = map[string]bool{"web": onDuty}
+			return s.Update(look)
+		}
+		update(lookAt(1, front, 0), test.before)
+		update(lookAt(20, front, 0), test.after)
+		p := problem.NoBackend.With(problem.Backends{Listener: "front", Since: time.Unix(int64(test.since), 0)})
+		p.Alias = "web"
+		var got []string
+		for second := 25; second < 28; second++ {
+			look := lookAt(second, front, test.since, p)
+			if look.Standings[0].State = availability.Down; !test.after {
+				look.Standings[0] = front
+			}
+			for _, e := range update(look, test.after) {
+				got = append(got, fmt.Sprint(e.Status, " ", second-int(e.Unnoticed)))
+			}
+		}
+		if !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
 	}
 }
