@@ -132,8 +132,9 @@ func (s *States) Update(look Look) []Entry {
 	next := make(map[availability.Subject]noted, len(look.Standings))
 	for _, standing := range look.Standings {
 		if missed := s.missedOutage(standing, look); missed != nil {
-			changes = append(changes, missed...)
-			next[standing.Subject] = missed[len(missed)-1].noted
+			// Entries that are alike are merged at the place of the first one, so all beginnings go before all ends.
+			changes = append(slices.Insert(changes, 0, missed[0]), missed[1])
+			next[standing.Subject] = missed[1].noted
 			continue
 		}
 		c := changeTo(standing, look)

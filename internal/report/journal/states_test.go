@@ -175,3 +175,29 @@ func TestListenerAtVirtualIP(t *testing.T) {
 		}
 	}
 }
+
+func TestListenersAtVirtualIPThatHasLeft(t *testing.T) {
+	var s States
+	look := lookAt(1, availability.Standing{}, 0)
+	look.Standings, look.OnDuty = nil, map[string]bool{"web": true}
+	var problems []problem.Problem
+	for _, name := range []string{"http", "https"} {
+		look.Standings = append(look.Standings, availability.Standing{Subject: availability.Subject{Kind: availability.Listener, Name: name}, State: availability.Up})
+		p := problem.NoBackend.With(problem.Backends{Listener: name, Since: time.Unix(15, 0)})
+		p.Alias = "web"
+		problems = append(problems, p)
+	}
+	s.Update(look)
+	look.Time, look.OnDuty = time.Unix(20, 0), map[string]bool{"web": false}
+	s.Update(look)
+	look.Time, look.Problems = time.Unix(25, 0), problems
+	states := map[string]string{}
+	for _, e := range s.Update(look) {
+		for _, name := range e.Names {
+			states[name] += e.Status + " "
+		}
+	}
+	if states["http"] != "down up " || states["https"] != "down up " {
+		t.Errorf("the journal has %q", states)
+	}
+}
