@@ -33,7 +33,7 @@ func (s *service) checkBackends(ctx context.Context, cfg *config.Proxy) {
 			<-c.done
 			delete(s.checking, b)
 			if cfg.Check == nil {
-				s.pool.NoteCheck(b, time.Now(), false)
+				s.pool.NoteCheck(b, time.Now(), nil)
 				s.pool.SetHealth(b, nil)
 				s.pool.SetFull(b, nil)
 			}
@@ -122,7 +122,7 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 			}
 			known = true
 		}
-		s.pool.NoteCheck(b, began, err != nil && !errors.Is(err, check.ErrUnknown))
+		s.pool.NoteCheck(b, began, err)
 		if failures++; err == nil {
 			failures = 0
 			s.pool.SetFull(b, nil)

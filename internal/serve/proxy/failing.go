@@ -1,20 +1,24 @@
 package proxy
 
 import (
+	"errors"
 	"slices"
 	"time"
+
+	"murakumo/internal/check"
 )
 
 // This file dates the failure of a backend, and the outage of a pool. A check decides after
 // several results, but clients have failed since the first one. No decision uses these times.
 
 // NoteCheck records one result of b's check, which began at a time.
-func (p *Pool) NoteCheck(b *Backend, began time.Time, failed bool) {
+func (p *Pool) NoteCheck(b *Backend, began time.Time, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	failed := err != nil && !errors.Is(err, check.ErrUnknown)
 	if failed {
 		b.noteFailure(began)
-	} else {
+	} else if err == nil {
 		b.passedAt = began
 	}
 	b.suspect = failed

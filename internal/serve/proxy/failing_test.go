@@ -18,6 +18,8 @@ import (
 	"murakumo/internal/core/problem"
 )
 
+var errCheck = errors.New("the check has failed")
+
 // TestSinceWhenBackendsFail: checks begin every 5 s, and those of a broken backend take 4 s. A problem dates from the first one that
 // failed. That of a backend goes on while the listener has none left.
 func TestSinceWhenBackendsFail(t *testing.T) {
@@ -71,8 +73,9 @@ func TestOneFailedCheckIsNoProof(t *testing.T) {
 	p.Update([]Endpoint{{Addr: netip.MustParseAddrPort("10.0.0.1:80"), Weight: 1, Checked: true}})
 	b := p.Backends()[0]
 	p.SetHealth(b, nil)
-	for _, fails := range []bool{false, true, false} {
-		if p.NoteCheck(b, time.Now(), fails); p.State(b).PassesCheck() == fails || p.State(b).Status != "up" {
+	for _, err := range []error{nil, errCheck, nil} {
+		fails := err != nil
+		if p.NoteCheck(b, time.Now(), err); p.State(b).PassesCheck() == fails || p.State(b).Status != "up" {
 			t.Errorf("its check fails: %t; it is %+v", fails, p.State(b))
 		}
 	}
@@ -85,7 +88,7 @@ func TestOutageAfterAReload(t *testing.T) {
 			p, failure := NewPool(0), errors.New("refused")
 			p.Update(endpoints(1, 1))
 			last := p.Backends()[0]
-			if p.NoteCheck(last, time.Now(), true); failsFirst {
+			if p.NoteCheck(last, time.Now(), errCheck); failsFirst {
 				p.SetHealth(last, failure)
 			}
 			time.Sleep(time.Minute)
@@ -138,7 +141,7 @@ func TestNewAddressIsNoRecovery(t *testing.T) {
 			return []Endpoint{{Addr: netip.MustParseAddrPort(address), Weight: 1, Checked: true, Name: "app:80"}}
 		}
 		p.Update(named("10.0.0.1:80"))
-		p.NoteCheck(p.Backends()[0], began, true)
+		p.NoteCheck(p.Backends()[0], began, errCheck)
 		p.SetHealth(p.Backends()[0], errors.New("refused"))
 		time.Sleep(time.Minute)
 		p.Update(named("10.0.0.2:80"))
@@ -181,8 +184,8 @@ func TestLookupBeforeListening(t *testing.T) {
 // TestPassedAt: a check that fails leaves the time of the last good one.
 func TestPassedAt(t *testing.T) {
 	p, b, good := NewPool(0), &Backend{}, time.Unix(10, 0)
-	p.NoteCheck(b, good, false)
-	p.NoteCheck(b, good.Add(time.Second), true)
+	p.NoteCheck(b, good, nil)
+	p.NoteCheck(b, good.Add(time.Second), errCheck)
 	if got := p.State(b).PassedAt; !got.Equal(good) {
 		t.Errorf("passed at %v", got)
 	}

@@ -209,7 +209,7 @@ func TestRemedyNamesLastBackend(t *testing.T) {
 			b := s.pool.Backends()
 			for _, failing := range []*Backend{b[1-last], b[last]} {
 				time.Sleep(time.Hour)
-				s.pool.NoteCheck(failing, time.Now(), true)
+				s.pool.NoteCheck(failing, time.Now(), errCheck)
 				s.pool.SetHealth(failing, syscall.ECONNREFUSED)
 			}
 			if got := s.problems()[0].Words("", "").Remedy; !strings.HasPrefix(got, "Start the backend "+b[last].Addr.String()) {
