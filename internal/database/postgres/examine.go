@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -93,7 +94,8 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err != nil {
 		return x, err
 	}
-	x.Mistake = problem.FirstOf(mistake, c.scarceIDs(ctx), ex.smallDisk(ctx, c), c.loopbackOnly(ctx), ex.data.unreadableLostAndFound())
+	x.Mistake = problem.FirstOf(mistake, c.scarceIDs(ctx), ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound())
+	x.Mistake = slices.Concat(c.loopbackOnly(ctx), x.Mistake)
 	if row, err = c.values(ctx, 1, accessQuery); err == nil && row[0] != "" {
 		x.Access = strings.Split(row[0], "\n")
 	}
