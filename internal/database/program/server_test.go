@@ -422,3 +422,11 @@ func TestDeletedDataDuringDemotion(t *testing.T) {
 		}
 	}
 }
+
+// The rules leave the takeover to the source only after this error.
+func TestFetchLetsTheSourceGoFirst(t *testing.T) {
+	_, err := new(Server).Fetch(t.Context(), database.PositionReport{}, database.Source{Host: second})
+	if !errors.Is(err, database.ErrSourceGoesFirst) || err.Error() != "10.0.0.2 has newer data and goes first" {
+		t.Errorf("the error is %v", err)
+	}
+}
