@@ -30,10 +30,11 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 
 // whyUnbound returns a fault if nothing listens where a client check connects, and the server is known to be elsewhere.
 func (c *Core) whyUnbound(d config.Duty) problem.Faults {
-	if db := c.duties.Database(d.Name); db != nil {
+	faults := c.dnsElsewhere(d)
+	if db := c.duties.Database(d.Name); db != nil && !faults.Any() {
 		return databaseElsewhere(d, db.Present().Server, ports.IsClosed)
 	}
-	return c.dnsElsewhere(d)
+	return faults
 }
 
 // databaseElsewhere returns a fault if a client check tests only a closed port, and the server runs with another one.

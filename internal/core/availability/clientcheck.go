@@ -93,6 +93,11 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	return all
 }
 
+// HasFailure reports whether the latest test of a host that counts has failed.
+func (c ClientCheck) HasFailure() bool {
+	return slices.ContainsFunc(selectTests(c.Tests, Test.counts), Test.fails)
+}
+
 // IsDown reports whether the problems say that no client is served.
 func (c ClientCheck) IsDown() bool {
 	return slices.ContainsFunc(c.Problems(), func(p problem.Problem) bool { return p.Harm() == problem.AllClients })
@@ -123,6 +128,9 @@ func (c ClientCheck) stillUnreached() problem.Problem {
 func (c ClientCheck) faults(t Test) problem.Faults {
 	if t.Answered {
 		return problem.AnswersWithError.With(problem.None{})
+	}
+	if slices.ContainsFunc(selectTests(c.Tests, Test.counts), Test.succeeds) { // a rule of the kernel can redirect the port
+		return nil
 	}
 	return c.Unbound
 }

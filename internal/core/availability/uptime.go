@@ -3,6 +3,7 @@ package availability
 import (
 	"cmp"
 	"math"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -26,6 +27,13 @@ type Period struct {
 	OrEarlier bool `json:"or_earlier,omitempty"`
 	// Unnoticed is by how many seconds the state may have begun after From, which is only the last good check or poll.
 	Unnoticed float64 `json:"unnoticed,omitempty"`
+}
+
+// Witnessed is a period that a tester knows from the polls of active hosts. It goes until the last one.
+type Witnessed struct {
+	Period
+	// BeganAt is the host that was active at From.
+	BeganAt netip.Addr `json:"began_at"`
 }
 
 // Uptime is for how many seconds of some time a subject had each state.

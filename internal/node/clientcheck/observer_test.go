@@ -113,6 +113,20 @@ func TestOutageEndsWithListener(t *testing.T) {
 	}
 }
 
+// No test can end the outage, so the listener does.
+func TestListenerReturnsBesideARefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, refuses := newActiveHost(t, true, verdict{}), result{Refusal: "the file of the standby lacks the key"}
+		h.listenerDown = true
+		h.pass(time.Minute, refuses)
+		h.listenerDown = false
+		h.pass(pollInterval, refuses)
+		if v := h.verdict(); v != (verdict{}) {
+			t.Errorf("the service is %v", v.State)
+		}
+	})
+}
+
 // The only tester is not blamed for the failures of the outage.
 func TestListenerReturnsBeforeTheNextTest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

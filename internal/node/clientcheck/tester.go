@@ -64,7 +64,7 @@ type seriesID struct {
 // NewTester returns the tester of a host, and lets it handle polls.
 func NewTester(probe Probe, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
 	t := &Tester{probe: probe, state: file, polled: wake.New(), series: map[string]*series{}}
-	t.witness = witness{journal: notes, noted: map[string]notedVerdict{}, unrefuted: map[string]availability.Period{}}
+	t.witness = witness{journal: notes, noted: map[string]notedVerdict{}, unrefuted: map[string]availability.Witnessed{}}
 	pollRequest.Handle(peers, t.handlePoll)
 	return t
 }

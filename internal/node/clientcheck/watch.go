@@ -113,7 +113,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	isDownByTests := tested.IsDown()
 	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
 		w.listenerKnown = now
-		if len(tested.Tests) > 0 {
+		if tested.HasFailure() {
 			w.listenerKnown = now.Add(c.timeout + verdictOutlasts)
 		}
 	}

@@ -17,8 +17,8 @@ import (
 type witness struct {
 	journal *journal.Journal
 	noted   map[string]notedVerdict
-	// unrefuted has the latest period of each alias whose end no active host has told. It goes until the last poll.
-	unrefuted map[string]availability.Period
+	// unrefuted has the latest period of each alias whose end no active host has told.
+	unrefuted map[string]availability.Witnessed
 }
 
 type notedVerdict struct {
@@ -29,7 +29,7 @@ type notedVerdict struct {
 
 // hear takes the verdict of a poll. It counts only while the tests of this host fail, too: failure is their error.
 func (w *witness) hear(alias string, active netip.Addr, v verdict, failure string, now time.Time) {
-	w.track(alias, v, now)
+	w.track(alias, active, v, now)
 	before, isNoted := w.noted[alias]
 	if isNoted && before.active != active {
 		w.end(alias, before.heard, now)
@@ -51,24 +51,25 @@ func (w *witness) hear(alias string, active netip.Addr, v verdict, failure strin
 }
 
 // track takes the verdict of a poll, whichever host is active.
-func (w *witness) track(alias string, v verdict, now time.Time) {
+func (w *witness) track(alias string, active netip.Addr, v verdict, now time.Time) {
 	if v == (verdict{}) {
 		delete(w.unrefuted, alias)
 		return
 	}
 	p := w.unrefuted[alias]
 	if p.State != v.State || now.Sub(p.To) > availability.Takeover {
-		p = availability.Period{Subject: availability.OfService(alias), State: v.State, From: now.Add(-v.For)}
+		p.Period = availability.Period{Subject: availability.OfService(alias), State: v.State, From: now.Add(-v.For), OrEarlier: true}
+		p.BeganAt = active
 	}
 	p.To = now
 	w.unrefuted[alias] = p
 }
 
 // Witnessed returns the harms that active hosts have told this tester, and whose end they have not.
-func (t *Tester) Witnessed() []availability.Period {
+func (t *Tester) Witnessed() []availability.Witnessed {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	bySubject := func(a, b availability.Period) int { return a.Subject.Compare(b.Subject) }
+	bySubject := func(a, b availability.Witnessed) int { return a.Subject.Compare(b.Subject) }
 	return slices.SortedFunc(maps.Values(t.witness.unrefuted), bySubject)
 }
 

@@ -54,7 +54,7 @@ type Options struct {
 	// GoneStatics returns the checked static names that have lost their last address.
 	GoneStatics func() []problem.Problem
 	// Witnessed returns [doctor.Facts.Witnessed].
-	Witnessed func() []availability.Period
+	Witnessed func() []availability.Witnessed
 	// Listeners returns those of the load balancer; nil: there is none.
 	Listeners func() []doctor.Listener
 	// HasDNSPort reports whether the DNS server listens. It is set together with Listeners.

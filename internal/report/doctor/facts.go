@@ -63,7 +63,7 @@ type Facts struct {
 	// Ended has for some services the latest outage and degraded time that only this host saw. They may go on at another host.
 	Ended []availability.Period `json:"ended,omitempty"`
 	// Witnessed has what active hosts have told it as a tester, until their last polls. It outlasts such a host.
-	Witnessed []availability.Period `json:"witnessed,omitempty"`
+	Witnessed []availability.Witnessed `json:"witnessed,omitempty"`
 
 	Former
 }

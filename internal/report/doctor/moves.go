@@ -123,7 +123,7 @@ func (x *search) hasFollowed(f *fault) bool {
 		return p.Subject == now.Subject && p.State == now.State && p.To.After(now.Since)
 	}
 	hadPart := func(h *Host) bool { return h.Address != f.Host && slices.ContainsFunc(h.Facts.Ended, isPart) }
-	return !now.Since.IsZero() && slices.ContainsFunc(x.telling(), hadPart)
+	return !now.Since.IsZero() && (slices.ContainsFunc(x.telling(), hadPart) || slices.ContainsFunc(x.ofLostHosts(), isPart))
 }
 
 // moveTargets returns the standbys to which an operator could move a service away from a host.

@@ -121,10 +121,10 @@ func (x *search) extendAcrossHosts() {
 	var ended []availability.Period
 	for _, h := range x.telling() {
 		ended = append(ended, h.Facts.Ended...)
-		for _, p := range h.Facts.Witnessed {
-			p.To = p.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
-			ended = append(ended, p)
-		}
+	}
+	for _, p := range x.ofLostHosts() {
+		p.To = p.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
+		ended = append(ended, p)
 	}
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {
@@ -133,6 +133,18 @@ func (x *search) extendAcrossHosts() {
 			x.standings[p.Subject] = datedBy(s, p)
 		}
 	}
+}
+
+// ofLostHosts returns the periods that only testers can still tell.
+func (x *search) ofLostHosts() (all []availability.Period) {
+	for _, tester := range x.telling() {
+		for _, w := range tester.Facts.Witnessed {
+			if h := x.hosts[w.BeganAt]; h == nil || h.Untold != nil || !h.IsAlive() {
+				all = append(all, w.Period)
+			}
+		}
+	}
+	return all
 }
 
 // severity returns how urgent a fault is by what clients get. It is critical if a subject is down

@@ -186,6 +186,7 @@ func TestOutageOutlastsItsHost(t *testing.T) {
 						}
 					}
 					wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for")
+					wantWords(t, fmt.Sprint(c.Hosts[2].Core().Assess(t.Context()).All()), "began on another host")
 					c.World.SetWays(nil)
 					opened := time.Now()
 					time.Sleep(noticed)

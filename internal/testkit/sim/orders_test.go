@@ -473,7 +473,7 @@ func TestOrdersNameTheirHost(t *testing.T) {
 	})
 }
 
-// TestFreezeDuringTakeover: the takeover goes on, but nothing follows it.
+// TestFreezeDuringTakeover: a dry run warns that the takeover may be the last one.
 func TestFreezeDuringTakeover(t *testing.T) {
 	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Hosts[1].HangHooks()
