@@ -145,10 +145,11 @@ func (s *story) saw(w *watch, e *Event) {
 
 // seenRelease returns what another host knew of the reason for a release.
 func (s *story) seenRelease(e *Event) Reason {
-	switch c, node := e.Entry.Cause, e.Entry.Peer; {
-	case c.Is(cause.Expelled):
+	c, node := e.Entry.Cause, e.Entry.Peer
+	switch stops := c.Is(cause.Stopping) || e.is(journal.Left); {
+	case c.Is(cause.Expelled), stops && s.isRemovedAround(node, e.Time): // its goodbye can be faster than that news
 		return s.removal(node, e.Time)
-	case c.Is(cause.Stopping) || e.is(journal.Left):
+	case stops:
 		return Reason{Code: Stopped, Node: node}
 	case c.Is(cause.Silent):
 		return Reason{Code: Silence, Node: node}

@@ -302,6 +302,12 @@ func (t *timeline) stopped(node netip.Addr, r *run) Reason {
 	return Reason{Code: Stopped, Node: node}
 }
 
+// isRemovedAround reports whether a journal has the removal of a host within a moment of a time.
+func (t *timeline) isRemovedAround(host netip.Addr, at time.Time) bool {
+	isRemoval := func(e *Event) bool { return e.is(journal.Removed) && e.Entry.Peer == host }
+	return slices.ContainsFunc(during(t.events[""], span{at, at}.widened(moment)), isRemoval)
+}
+
 // removal returns the reason for a host that was removed, with the command for it if a journal has that.
 func (t *timeline) removal(node netip.Addr, at time.Time) Reason {
 	why := Reason{Code: HostRemoved, Node: node}

@@ -400,8 +400,7 @@ func (r *replay) wasRemoved(e *Event) bool {
 	if stop := e.run.stop; stop == nil || stop.Entry.Reason != string(journal.Removed) {
 		return false
 	}
-	isRemoval := func(o *Event) bool { return o.is(journal.Removed) && o.Entry.Peer == e.Node }
-	return slices.ContainsFunc(during(r.events, span{e.Time, e.Time}.widened(moment)), isRemoval)
+	return r.isRemovedAround(e.Node, e.Time)
 }
 
 // releases has the causes of a release that need no other record.
