@@ -127,6 +127,9 @@ func (d *DutyDriver) Reassert() { d.post(dutyPost{event: VerifyFailed{}}) }
 // UnitDied makes an active node start its units again, because one has ended. It does not block.
 func (d *DutyDriver) UnitDied(detail string) { d.post(dutyPost{event: UnitDied{detail}}) }
 
+// UnitRuns ends the pause after a failed start of units, because that unit runs now. It does not block.
+func (d *DutyDriver) UnitRuns() { d.post(dutyPost{event: UnitRuns{}}) }
+
 // Prepared reports that all units but the last one run. It returns when the VIPs were added, or may not be.
 func (d *DutyDriver) Prepared(ctx context.Context, number uint64) error {
 	return d.postAndWait(ctx, Prepared{number})

@@ -18,6 +18,8 @@ type (
 	Prepared struct{ Number uint64 }
 	// UnitDied reports that a unit of the active node has ended, and why.
 	UnitDied struct{ Detail string }
+	// UnitRuns reports that a unit whose start has failed runs now: systemd or an operator has started it.
+	UnitRuns struct{}
 )
 
 // unitEvent takes the events of this file.
@@ -29,6 +31,10 @@ func (d *dutyStep) unitEvent(ev DutyEvent) {
 		}
 	case UnitDied:
 		d.repair(cause.UnitDied.With(ev.Detail))
+	case UnitRuns:
+		if d.hasDuty() && !d.RetryAt.IsZero() {
+			d.RetryAt = d.now
+		}
 	}
 }
 

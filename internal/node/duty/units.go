@@ -55,6 +55,7 @@ type units struct {
 	downRow    problem.Typed[problem.Unit] // has the words for that
 	downManner string                      // see [problem.Problem.Manner]
 	stuck      *problem.Unit               // the unit whose stop has failed
+	unstarted  unstarted
 	lives      availability.Lives
 	lastLine   lastLine
 	sight
@@ -154,6 +155,9 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 		defer u.mu.Unlock()
 		u.works, u.working = u.works+1, working
 		u.busy, u.starting = nil, nil
+		if working {
+			u.unstarted = unstarted{}
+		}
 	}
 	return func(ctx context.Context) error {
 		mark(true)
@@ -196,6 +200,9 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 			}
 		}
 		if err := u.change(ctx, problem.UnitStarting, u.Systemd.Start, names[i]); err != nil {
+			u.mu.Lock()
+			defer u.mu.Unlock()
+			u.unstarted = unstarted{name: names[i]}
 			return err
 		}
 	}

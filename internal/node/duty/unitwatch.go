@@ -89,6 +89,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
 		u.explainStart()
+		u.retryIfStarted(began)
 		if isCurrent := slices.Equal(names, u.cfg.Load().Units); isCurrent && u.shouldRun && u.isSeenAtRest() {
 			u.noteRestarts()
 			u.judge(ctx, u.expected(), began)
@@ -101,6 +102,31 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 		return max(availability.UnitLookEvery, rest)
 	}
 	return max(standbyWatchEvery, rest)
+}
+
+// unstarted is the unit whose start has ended the latest work with an error; zero: there is none.
+type unstarted struct {
+	name string
+	// run is its life at the latest look, which the look at seen was the first to find; zero: it did not run.
+	run  string
+	seen time.Time
+}
+
+// retryIfStarted ends the pause after a failed start when that unit has lasted from one look to the next, as after a
+// repair and systemctl start. Clients can be served from then on. The caller holds mu.
+func (u *units) retryIfStarted(asked time.Time) {
+	failed := &u.unstarted
+	i := slices.IndexFunc(u.shown, func(unit systemd.Unit) bool { return unit.Name == failed.name })
+	switch {
+	case i < 0 || !u.isSeenAtRest():
+	case u.shown[i].State != systemd.Running:
+		failed.run, failed.seen = "", time.Time{}
+	case failed.seen.IsZero() || failed.run != u.shown[i].Run:
+		failed.run, failed.seen = u.shown[i].Run, asked
+	case asked.Sub(failed.seen) >= availability.UnitLookEvery:
+		*failed = unstarted{}
+		u.driver.UnitRuns()
+	}
 }
 
 // isSeenAtRest reports whether the daemon has neither started nor stopped a unit since before the latest look. The caller holds mu.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/lease"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/testkit/sim"
@@ -234,6 +235,26 @@ func TestUnitDoesNotStart(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		wantInWhy(t, c.Hosts[2], "server: ExecStart exited with status 1")
 		return c.Hosts[2]
+	})
+}
+
+// TestUnitIsStartedByOthers: a host that has failed does not wait for its next attempt while the unit serves clients.
+func TestUnitIsStartedByOthers(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[1]
+		h.EditUnit("server", func(u *sim.Unit) { u.StartFails = "ExecStart exited with status 1" })
+		c.Hosts[2].EditUnit("server", func(u *sim.Unit) { u.Missing = "it is not installed" })
+		time.Sleep(5 * time.Second)
+		c.Hosts[0].Shutdown()
+		time.Sleep(40 * time.Second)
+		h.EditUnit("server", func(u *sim.Unit) { u.State, u.StartFails = systemd.Running, "" })
+		c.Within(4*time.Second, "the service is up", func() string {
+			if a := h.Core().Assess(t.Context()); a.Standing(availability.OfService(sim.Service)).State != availability.Up {
+				return a.Verdict().Text
+			}
+			return ""
+		})
+		return h
 	})
 }
 
