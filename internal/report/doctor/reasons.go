@@ -18,8 +18,15 @@ import (
 const stopTakes = 15 * time.Second
 
 // causeOfOutage returns the fault of the host that was active last, else a fault of another host if each has one: first
-// that of a host which was stopped as the outage began. It returns nil if the cause is not known.
-func causeOfOutage(s roster.Service, began time.Time, impacts []impact) *fault {
+// that of a host which was stopped as the outage began. If a host went only during the outage, its absence is not the cause, and
+// hides what it had before: then only a check that failed with the outage counts. It returns nil if the cause is not known.
+func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, impacts []impact) *fault {
+	began, noticed := outage.Since, outage.Since.Add(outage.Unnoticed)
+	late := addresses(s.Select(func(c roster.Candidate) bool {
+		return !began.IsZero() && x.presentUntil(c, s.Name, began).Sub(noticed) > smallDoubt
+	}))
+	isLate := func(i impact) bool { return slices.Contains(late, i.effect.host) }
+	impacts = slices.DeleteFunc(slices.Clone(impacts), isLate)
 	failures := slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return waysOut[i.Code] != nil })
 	on := func(hosts ...netip.Addr) *fault {
 		isThere := func(e effect) bool { return slices.Contains(hosts, e.host) }
@@ -29,13 +36,51 @@ func causeOfOutage(s roster.Service, began time.Time, impacts []impact) *fault {
 	if f := on(addresses(active)...); f != nil {
 		return f
 	}
-	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil }) {
+	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil && !slices.Contains(late, c.Address) }) {
 		return nil
 	}
 	stopped := s.Select(func(c roster.Candidate) bool {
 		return c.Status == catalog.Left && began.Sub(c.Since) <= availability.HandOver && c.Since.Sub(began) <= stopTakes
 	})
-	return cmp.Or(on(addresses(stopped)...), on(addresses(s.Candidates)...))
+	var together *fault // a check that has failed as the outage began
+	if i := slices.IndexFunc(failures, func(i impact) bool {
+		return i.Code == problem.CheckFails.Code && !began.IsZero() && i.Since.Sub(began).Abs() <= smallDoubt
+	}); i >= 0 {
+		together = failures[i].fault
+	}
+	stop := on(addresses(stopped)...)
+	switch {
+	case stop != nil && stop.Since.Sub(noticed) > smallDoubt: // it may have been slow, or have come later
+		return cmp.Or(together, stop)
+	case len(late) > 0:
+		return cmp.Or(stop, together)
+	}
+	return cmp.Or(stop, on(addresses(s.Candidates)...))
+}
+
+// presentUntil returns until when a missing host is known to have been there for a service. It is zero for a living host, and if
+// that is not known. A stop takes effect with the release of the service, which can be long before the goodbye.
+func (x *search) presentUntil(c roster.Candidate, alias string, outageBegan time.Time) time.Time {
+	h := x.hosts[c.Address]
+	switch {
+	case h == nil, c.IsAlive():
+		return time.Time{}
+	case c.Status != catalog.Left:
+		return h.Heard
+	}
+	until := c.Since.Add(-stopTakes)
+	for _, witness := range x.telling() {
+		for _, r := range witness.Facts.Releases {
+			switch {
+			case r.Alias != alias, outageBegan.Sub(r.Time) > availability.HandOver:
+			case r.Host == c.Address:
+				return r.Time
+			default: // another host had the service
+				until = c.Since
+			}
+		}
+	}
+	return until
 }
 
 // isAftermath reports whether a fault only says that the data of hosts differ, as they do after any outage of a database.

@@ -116,7 +116,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	switch {
 	case standing.Vacant:
 		starting := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting })
-		f := cmp.Or(blocker, causeOfOutage(s, standing.Since, impacts))
+		f := cmp.Or(blocker, x.causeOfOutage(s, standing, impacts))
 		if f != nil && f.isAftermath() {
 			f = behindAftermath(f, starting, impacts)
 		}

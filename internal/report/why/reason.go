@@ -200,6 +200,8 @@ func (t *timeline) short(r Reason) string {
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
+	case r.Code == Unknown && r.Other.IsValid():
+		return t.fill("{other} saw that {node} was unhealthy; why is not known without the journal of {node}", r, "")
 	case r.Code == Unknown && r.Node.IsValid() && !t.hasJournal(r.Node, t.now):
 		return w.text + " without the journal of " + t.name(r.Node)
 	case r.Code == Moved && !r.Other.IsValid():

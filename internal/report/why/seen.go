@@ -120,7 +120,6 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 
 // saw takes what else a host has recorded about the watched one.
 func (s *story) saw(w *watch, e *Event) {
-	unknown := Reason{Code: Unknown, Node: w.node}
 	switch status := journal.Event(e.Entry.Status); {
 	case e.is(journal.Left) && w.withdrawn && e.Time.Sub(w.to) < together: // its hooks have ended
 		w.end = Reason{Code: Stopped, Node: w.node}
@@ -136,7 +135,7 @@ func (s *story) saw(w *watch, e *Event) {
 			w.sick.why = w.end
 		}
 	case status == journal.Unhealthy && w.sick == nil:
-		w.sick = &lapse{span{e.Time, forever}, unknown}
+		w.sick = &lapse{span{e.Time, forever}, Reason{Code: Unknown, Node: w.node, Other: e.Node}} // the table has no error, and no reason
 		w.lapses = append(w.lapses, w.sick)
 	case status == journal.Healthy:
 		finish(&w.sick, e.Time)
