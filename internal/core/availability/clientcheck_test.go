@@ -83,3 +83,11 @@ func TestClientCheckOfUnboundPort(t *testing.T) {
 		}
 	}
 }
+
+func TestSuccessDisprovesAnUnboundPort(t *testing.T) {
+	tests := []Test{{Proven: true, Failures: 2}, {Proven: true}}
+	all := ClientCheck{Tests: tests, Unbound: problem.DNSElsewhere.With(problem.DNSAddresses{})}.Problems()
+	if len(all) != 1 || all[0].Faults.Any() {
+		t.Errorf("the problems are %+v", all)
+	}
+}

@@ -36,6 +36,17 @@ type Witnessed struct {
 	BeganAt netip.Addr `json:"began_at"`
 }
 
+// DatedBy returns it with the beginning that the host at which it began has for it, if any. Their clocks can differ.
+func (w Witnessed) DatedBy(ended, lasting []Period) Witnessed {
+	for _, own := range slices.Concat(ended, lasting) {
+		if own.Subject == w.Subject && own.State == w.State && (own.To.IsZero() || own.To.After(w.From)) {
+			w.From, w.OrEarlier, w.Unnoticed = own.From, own.OrEarlier, own.Unnoticed
+			break
+		}
+	}
+	return w
+}
+
 // Uptime is for how many seconds of some time a subject had each state.
 type Uptime struct {
 	Subject

@@ -123,7 +123,8 @@ func (x *search) hasFollowed(f *fault) bool {
 		return p.Subject == now.Subject && p.State == now.State && p.To.After(now.Since)
 	}
 	hadPart := func(h *Host) bool { return h.Address != f.Host && slices.ContainsFunc(h.Facts.Ended, isPart) }
-	return !now.Since.IsZero() && (slices.ContainsFunc(x.telling(), hadPart) || slices.ContainsFunc(x.ofLostHosts(), isPart))
+	beganElsewhere := func(w availability.Witnessed) bool { return w.BeganAt != f.Host && isPart(w.Period) }
+	return !now.Since.IsZero() && (slices.ContainsFunc(x.telling(), hadPart) || slices.ContainsFunc(x.witnessed(), beganElsewhere))
 }
 
 // moveTargets returns the standbys to which an operator could move a service away from a host.

@@ -122,9 +122,9 @@ func (x *search) extendAcrossHosts() {
 	for _, h := range x.telling() {
 		ended = append(ended, h.Facts.Ended...)
 	}
-	for _, p := range x.ofLostHosts() {
-		p.To = p.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
-		ended = append(ended, p)
+	for _, w := range x.witnessed() {
+		w.To = w.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
+		ended = append(ended, w.Period)
 	}
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {
@@ -135,13 +135,14 @@ func (x *search) extendAcrossHosts() {
 	}
 }
 
-// ofLostHosts returns the periods that only testers can still tell.
-func (x *search) ofLostHosts() (all []availability.Period) {
+// witnessed returns the periods that testers know. The host at which one began dates it, if it still can.
+func (x *search) witnessed() (all []availability.Witnessed) {
 	for _, tester := range x.telling() {
 		for _, w := range tester.Facts.Witnessed {
-			if h := x.hosts[w.BeganAt]; h == nil || h.Untold != nil || !h.IsAlive() {
-				all = append(all, w.Period)
+			if h := x.hosts[w.BeganAt]; h != nil && h.Untold == nil {
+				w = w.DatedBy(h.Facts.Ended, h.Facts.Lasting)
 			}
+			all = append(all, w)
 		}
 	}
 	return all

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/check"
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -186,6 +187,7 @@ func TestPassedAt(t *testing.T) {
 	p, b, good := NewPool(0), &Backend{}, time.Unix(10, 0)
 	p.NoteCheck(b, good, nil)
 	p.NoteCheck(b, good.Add(time.Second), errCheck)
+	p.NoteCheck(b, good.Add(2*time.Second), check.ErrUnknown)
 	if got := p.State(b).PassedAt; !got.Equal(good) {
 		t.Errorf("passed at %v", got)
 	}

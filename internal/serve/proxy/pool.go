@@ -425,7 +425,7 @@ type State struct {
 	OnTrial bool
 	// FailingSince is when the first check or connection began that failed since it last worked, or zero.
 	FailingSince time.Time
-	// PassedAt is when the latest check began that has not failed, or zero.
+	// PassedAt is when the latest check began that has passed, or zero.
 	PassedAt time.Time
 	// FullSince is since when it gets clients although its checks find no room there, or zero.
 	FullSince time.Time

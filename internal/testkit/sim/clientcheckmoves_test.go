@@ -167,6 +167,41 @@ func TestNewFaultSoonAfterAMove(t *testing.T) {
 	})
 }
 
+// TestOutageOutlastsAllThatKnewIt: the first host has forgotten its part, or the second one is lost with its own.
+func TestOutageOutlastsAllThatKnewIt(t *testing.T) {
+	for name, change := range map[string]func(*testing.T, *sim.Cluster) (active *sim.Host){
+		"a reboot": func(_ *testing.T, c *sim.Cluster) *sim.Host {
+			c.Hosts[0].Shutdown()
+			time.Sleep(20 * time.Second)
+			c.Hosts[0].Start()
+			return c.Hosts[1]
+		},
+		"a move and a loss": func(t *testing.T, c *sim.Cluster) *sim.Host {
+			if _, err := move(t, c, c.Hosts[1]); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(20 * time.Second)
+			c.Hosts[1].Kill()
+			return c.Hosts[0]
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+				c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Refused })
+				blocked := time.Now()
+				time.Sleep(20 * time.Second)
+				active := change(t, c)
+				time.Sleep(20 * time.Second)
+				if v := c.Hosts[2].Core().Assess(t.Context()).Verdict(); v.Since.Sub(blocked).Abs() > 2*time.Second {
+					t.Errorf("after %v: %s", time.Since(blocked), v.Headline(time.Now()))
+				}
+				c.World.SetWays(nil)
+				return active
+			})
+		})
+	}
+}
+
 // TestOutageOutlastsItsHost: the standbys know when it began.
 func TestOutageOutlastsItsHost(t *testing.T) {
 	for name, end := range map[string]func(*sim.Host){"shut down": (*sim.Host).Shutdown, "turned off": (*sim.Host).Kill} {
