@@ -48,6 +48,8 @@ type Reason struct {
 	hasAlternative bool
 	// isNeverServed reports, of an unknown cause, that no journal has a service that could have ended.
 	isNeverServed bool
+	// couldNotServe reports, of an unknown cause, that Node has published that. A failed check and a stop look the same to other hosts.
+	couldNotServe bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
 	isSampled bool
 }
@@ -200,8 +202,8 @@ func (t *timeline) short(r Reason) string {
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
-	case r.Code == Unknown && r.Other.IsValid():
-		return t.fill("{other} saw that {node} was unhealthy; why is not known without the journal of {node}", r, "")
+	case r.Code == Unknown && r.couldNotServe:
+		return t.fill("{node} reported that it could not serve; why is not known without its journal", r, "")
 	case r.Code == Unknown && r.Node.IsValid() && !t.hasJournal(r.Node, t.now):
 		return w.text + " without the journal of " + t.name(r.Node)
 	case r.Code == Moved && !r.Other.IsValid():

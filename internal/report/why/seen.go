@@ -122,7 +122,7 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 func (s *story) saw(w *watch, e *Event) {
 	switch status := journal.Event(e.Entry.Status); {
 	case e.is(journal.Left) && w.withdrawn && e.Time.Sub(w.to) < together: // its hooks have ended
-		w.end = Reason{Code: Stopped, Node: w.node}
+		w.end = s.seenRelease(e)
 		if w.sick != nil && w.to.Sub(w.sick.from) < time.Second {
 			w.sick.why = w.end
 		}
@@ -135,7 +135,7 @@ func (s *story) saw(w *watch, e *Event) {
 			w.sick.why = w.end
 		}
 	case status == journal.Unhealthy && w.sick == nil:
-		w.sick = &lapse{span{e.Time, forever}, Reason{Code: Unknown, Node: w.node, Other: e.Node}} // the table has no error, and no reason
+		w.sick = &lapse{span{e.Time, forever}, Reason{Code: Unknown, Node: w.node, couldNotServe: true}}
 		w.lapses = append(w.lapses, w.sick)
 	case status == journal.Healthy:
 		finish(&w.sick, e.Time)

@@ -33,7 +33,7 @@ func TestHostGoesDuringOutage(t *testing.T) {
 					wantWords(t, texts[0], want)
 					wantWords(t, strings.Join(texts[1:], "\n"), "!is DOWN", "server-01")
 					if older > 0 { // otherwise it has released the service at once
-						wantWords(t, historySince(t, c.Hosts[1], begin), "saw that server-01 was unhealthy")
+						wantWords(t, historySince(t, c.Hosts[1], begin), "server-01 reported that it could not serve")
 					}
 					c.Hosts[1].Mend()
 					return c.Hosts[1]
