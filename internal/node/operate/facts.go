@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
@@ -131,12 +130,6 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	for _, e := range c.Journal.Recent(maxRecent) {
 		if l, counts := lossOf(e, time.Now()); counts {
 			r.Lost = append(r.Lost, l)
-		}
-		isDown := func(p availability.Period) bool {
-			return p.Subject == availability.OfService(e.Alias) && p.State == availability.Down
-		}
-		if e.Event == journal.Seen && e.Status == string(journal.Inactive) && slices.ContainsFunc(lasting, isDown) {
-			r.Releases = append(r.Releases, doctor.Release{Alias: e.Alias, Host: e.Peer, Time: e.Time})
 		}
 	}
 }

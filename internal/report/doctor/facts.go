@@ -64,8 +64,6 @@ type Facts struct {
 	Ended []availability.Period `json:"ended,omitempty"`
 	// Witnessed has what active hosts have told it as a tester, until their last polls. It outlasts such a host.
 	Witnessed []availability.Witnessed `json:"witnessed,omitempty"`
-	// Releases has when it has lately seen other hosts release services that are down now.
-	Releases []Release `json:"releases,omitempty"`
 
 	Former
 }
@@ -75,13 +73,6 @@ func (f Facts) Hears(deaf netip.Addr) bool {
 	return slices.ContainsFunc(f.Problems, func(p problem.Problem) bool {
 		return p.Code == problem.Deaf.Code && slices.Contains(p.Peers, deaf)
 	})
-}
-
-// Release is the end of a host's duty, as another host has seen it.
-type Release struct {
-	Alias string     `json:"alias"`
-	Host  netip.Addr `json:"host"`
-	Time  time.Time  `json:"time"`
 }
 
 // Hold is an order of an operator that is still in force on a host.

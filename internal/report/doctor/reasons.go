@@ -18,15 +18,16 @@ import (
 const stopTakes = 15 * time.Second
 
 // causeOfOutage returns the fault of the host that was active last, else a fault of another host if each has one: first
-// that of a host which was stopped as the outage began. If a host went only during the outage, its absence is not the cause, and
-// hides what it had before: then only a check that failed with the outage counts. It returns nil if the cause is not known.
+// that of a host which was stopped as the outage began. A host that was still heard during the outage has not begun it by
+// its absence. It returns nil if the cause is not known.
 func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, impacts []impact) *fault {
-	began, noticed := outage.Since, outage.Since.Add(outage.Unnoticed)
+	began := outage.Since
 	late := addresses(s.Select(func(c roster.Candidate) bool {
-		return !began.IsZero() && x.presentUntil(c, s.Name, began).Sub(noticed) > smallDoubt
+		h := x.hosts[c.Address] // a daemon that stops is heard until its goodbye, which proves nothing
+		return h != nil && !c.IsAlive() && c.Status != catalog.Left && x.isDuring(outage, h.Heard)
 	}))
-	isLate := func(i impact) bool { return slices.Contains(late, i.effect.host) }
-	impacts = slices.DeleteFunc(slices.Clone(impacts), isLate)
+	isLate := func(c roster.Candidate) bool { return slices.Contains(late, c.Address) }
+	impacts = slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return slices.Contains(late, i.effect.host) })
 	failures := slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return waysOut[i.Code] != nil })
 	on := func(hosts ...netip.Addr) *fault {
 		isThere := func(e effect) bool { return slices.Contains(hosts, e.host) }
@@ -36,51 +37,50 @@ func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, i
 	if f := on(addresses(active)...); f != nil {
 		return f
 	}
-	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil && !slices.Contains(late, c.Address) }) {
+	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil && !isLate(c) }) {
+		return nil
+	}
+	if f := on(x.servedUntil(outage)...); f != nil {
+		return f
+	}
+	wentLater := func(c roster.Candidate) bool {
+		return isLate(c) || c.Status == catalog.Left && x.isDuring(outage, c.Since)
+	}
+	failedWithIt := func(i impact) bool {
+		return i.Code == problem.CheckFails.Code && i.Since.Sub(began).Abs() <= smallDoubt
+	}
+	if i := slices.IndexFunc(failures, failedWithIt); i >= 0 && slices.ContainsFunc(s.Candidates, wentLater) {
+		return failures[i].fault
+	}
+	if slices.ContainsFunc(active, isLate) { // its absence hides what it had
 		return nil
 	}
 	stopped := s.Select(func(c roster.Candidate) bool {
 		return c.Status == catalog.Left && began.Sub(c.Since) <= availability.HandOver && c.Since.Sub(began) <= stopTakes
 	})
-	var together *fault // a check that has failed as the outage began
-	if i := slices.IndexFunc(failures, func(i impact) bool {
-		return i.Code == problem.CheckFails.Code && !began.IsZero() && i.Since.Sub(began).Abs() <= smallDoubt
-	}); i >= 0 {
-		together = failures[i].fault
-	}
-	stop := on(addresses(stopped)...)
-	switch {
-	case stop != nil && stop.Since.Sub(noticed) > smallDoubt: // it may have been slow, or have come later
-		return cmp.Or(together, stop)
-	case len(late) > 0:
-		return cmp.Or(stop, together)
-	}
-	return cmp.Or(stop, on(addresses(s.Candidates)...))
+	return cmp.Or(on(addresses(stopped)...), on(addresses(s.Candidates)...))
 }
 
-// presentUntil returns until when a missing host is known to have been there for a service. It is zero for a living host, and if
-// that is not known. A stop takes effect with the release of the service, which can be long before the goodbye.
-func (x *search) presentUntil(c roster.Candidate, alias string, outageBegan time.Time) time.Time {
-	h := x.hosts[c.Address]
-	switch {
-	case h == nil, c.IsAlive():
-		return time.Time{}
-	case c.Status != catalog.Left:
-		return h.Heard
+// isDuring reports whether an outage had surely begun before a time of the host that looks. Clocks differ, so
+// that host must have noticed it by then itself.
+func (x *search) isDuring(outage availability.Standing, at time.Time) bool {
+	follows := func(s availability.Standing) bool { return at.Sub(s.Since.Add(s.Unnoticed)) > smallDoubt }
+	return x.own != nil && follows(outage) && slices.ContainsFunc(x.own.Facts.Lasting, func(p availability.Period) bool {
+		return p.Subject == outage.Subject && p.State == availability.Down && follows(datedBy(outage, p))
+	})
+}
+
+// servedUntil returns the living host that served clients until an outage began, if one tells that.
+func (x *search) servedUntil(outage availability.Standing) (hosts []netip.Addr) {
+	endsService := func(p availability.Period) bool {
+		return p.Subject == outage.Subject && p.AfterService && p.From.Equal(outage.Since)
 	}
-	until := c.Since.Add(-stopTakes)
-	for _, witness := range x.telling() {
-		for _, r := range witness.Facts.Releases {
-			switch {
-			case r.Alias != alias, outageBegan.Sub(r.Time) > availability.HandOver:
-			case r.Host == c.Address:
-				return r.Time
-			default: // another host had the service
-				until = c.Since
-			}
+	for _, h := range x.telling() {
+		if slices.ContainsFunc(h.Facts.Lasting, endsService) {
+			hosts = append(hosts, h.Address)
 		}
 	}
-	return until
+	return hosts
 }
 
 // isAftermath reports whether a fault only says that the data of hosts differ, as they do after any outage of a database.

@@ -26,6 +26,7 @@ import (
 //	                              follow-: it follows another tool, and STATE can be chosen
 //	exclusive NAME …
 //	dead|stopped|removed|silent|deaf HOST …
+//	heard HOST DURATION           its last heartbeat came so long before it was missing
 //	drained HOST …                its last records say so
 //	refuses HOST …                its machine refuses connections to the gossip port
 //	untold HOST …                 it was not asked
@@ -109,6 +110,12 @@ func (s *story) read(line string) {
 		each(func(h *Host) { h.Contact = roster.Silent })
 	case "deaf":
 		each(func(h *Host) { h.Contact, h.Untold = roster.Deaf, &problem.NoReport })
+	case "heard":
+		before, err := time.ParseDuration(words[2])
+		if err != nil {
+			s.t.Fatalf("%s: %v", line, err)
+		}
+		s.host(words[1]).Heard = began.Add(-before)
 	case "refuses":
 		each(func(h *Host) { h.Machine = Refuses })
 	case "untold":

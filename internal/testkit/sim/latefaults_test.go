@@ -11,34 +11,86 @@ import (
 
 // This file tests that what comes later than an outage is not dated back to its beginning.
 
-// TestHostGoesDuringOutage: its absence prolongs the outage, and has not begun it.
+// TestHostGoesDuringOutage: its absence prolongs the outage, and has not begun it. But a goodbye does not date a stop.
 func TestHostGoesDuringOutage(t *testing.T) {
 	const byCheck = "is DOWN: the check of mysql-server fails on server-02"
-	for name, end := range map[string]func(*sim.Host){"shut down": (*sim.Host).Shutdown, "turned off": (*sim.Host).Kill} {
-		for older, want := range map[time.Duration]string{0: byCheck, time.Second: byCheck, time.Minute: "!is DOWN: "} {
-			t.Run(fmt.Sprint(name, ", standbys fail earlier by ", older), func(t *testing.T) {
-				oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
-					begin := time.Now()
-					c.Hosts[1].Break()
-					c.Hosts[2].Break()
-					time.Sleep(older)
-					c.Hosts[0].Break()
-					time.Sleep(8 * time.Second)
-					end(c.Hosts[0])
-					time.Sleep(20 * time.Second)
-					var texts []string
-					for _, f := range c.Hosts[1].Core().Assess(t.Context()).All() {
-						texts = append(texts, f.Text)
-					}
-					wantWords(t, texts[0], want)
-					wantWords(t, strings.Join(texts[1:], "\n"), "!is DOWN", "server-01")
-					if older > 0 { // otherwise it has released the service at once
-						wantWords(t, historySince(t, c.Hosts[1], begin), "server-01 reported that it could not serve")
-					}
-					c.Hosts[1].Mend()
-					return c.Hosts[1]
-				})
+	for _, story := range []struct {
+		name  string
+		end   func(*sim.Host)
+		older time.Duration // the faults of the standbys
+		want  []string
+	}{
+		{"shut down", (*sim.Host).Shutdown, 0, []string{byCheck}},
+		{"shut down", (*sim.Host).Shutdown, time.Second, []string{byCheck}},
+		{"turned off", (*sim.Host).Kill, 0, []string{byCheck}},
+		{"turned off", (*sim.Host).Kill, time.Second, []string{byCheck}},
+		{"turned off", (*sim.Host).Kill, time.Minute, []string{"mysql-server is DOWN", "!is DOWN: "}},
+	} {
+		t.Run(fmt.Sprint(story.name, ", standbys fail earlier by ", story.older), func(t *testing.T) {
+			oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				begin := time.Now()
+				c.Hosts[1].Break()
+				c.Hosts[2].Break()
+				time.Sleep(story.older)
+				c.Hosts[0].Break()
+				time.Sleep(8 * time.Second)
+				story.end(c.Hosts[0])
+				time.Sleep(20 * time.Second)
+				first, others := firstFindingAndOthers(t, c.Hosts[1])
+				wantWords(t, first, story.want...)
+				wantWords(t, others, "!is DOWN", "server-01")
+				if story.older > 0 { // otherwise it has released the service at once
+					wantWords(t, historySince(t, c.Hosts[1], begin), "server-01 reported that it could not serve")
+				}
+				c.Hosts[1].Mend()
+				return c.Hosts[1]
 			})
-		}
+		})
 	}
+}
+
+// TestSlowStopStaysTheCause: the goodbye comes long after the outage that the stop has begun.
+func TestSlowStopStaysTheCause(t *testing.T) {
+	oneActiveWith(t, func(c *sim.Cluster) { c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].Break()
+		c.Hosts[2].Break()
+		time.Sleep(time.Minute)
+		c.Hosts[0].EditUnit("server", func(u *sim.Unit) { u.StopTakes = 40 * time.Second })
+		c.Hosts[0].Shutdown()
+		time.Sleep(20 * time.Second)
+		first, _ := firstFindingAndOthers(t, c.Hosts[1])
+		wantWords(t, first, "is DOWN: ", "server-01")
+		c.Hosts[1].Mend()
+		return c.Hosts[1]
+	})
+}
+
+// TestStandbyGoesDuringOutage: the fault of the host that served last stays the cause.
+func TestStandbyGoesDuringOutage(t *testing.T) {
+	for name, end := range map[string]func(*sim.Host){"shut down": (*sim.Host).Shutdown, "turned off": (*sim.Host).Kill} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				for _, h := range c.Hosts {
+					h.Break()
+				}
+				time.Sleep(time.Minute)
+				end(c.Hosts[2])
+				time.Sleep(20 * time.Second)
+				first, _ := firstFindingAndOthers(t, c.Hosts[1])
+				wantWords(t, first, "is DOWN: the check of mysql-server fails on server-01")
+				c.Hosts[0].Mend()
+				return c.Hosts[0]
+			})
+		})
+	}
+}
+
+func firstFindingAndOthers(t *testing.T, h *sim.Host) (first, others string) {
+	t.Helper()
+	var texts []string
+	for _, f := range h.Core().Assess(t.Context()).All() {
+		texts = append(texts, f.Text)
+	}
+	first, others, _ = strings.Cut(strings.Join(texts, "\n"), "\n")
+	return first, others
 }
