@@ -201,10 +201,19 @@ func (r *httpRequest) withoutAddress(err error) error {
 	}
 	var call *os.SyscallError
 	if errors.As(failed.Err, &call) {
-		return call.Err
+		return shortened{err, call.Err.Error()}
 	}
-	return failed.Err
+	return shortened{err, failed.Err.Error()}
 }
+
+// shortened is an error in fewer words.
+type shortened struct {
+	whole error
+	text  string
+}
+
+func (e shortened) Error() string { return e.text }
+func (e shortened) Unwrap() error { return e.whole }
 
 func readHTTPResponse(ctx context.Context, conn net.Conn, req *http.Request) (status int, body []byte, err error) {
 	limit := &io.LimitedReader{R: conn, N: maxHead}

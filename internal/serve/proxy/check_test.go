@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -52,6 +53,36 @@ func TestCheckOfTheListenersName(t *testing.T) {
 	h.eventually("unhealthy", is("unhealthy"))
 	broken.Store(false)
 	h.eventually("healthy again", is("up"))
+}
+
+// TestCheckOfAnotherPort: a refusal there says nothing about the port of the backend.
+func TestCheckOfAnotherPort(t *testing.T) {
+	for _, text := range []string{"http_get '/', [200], %d", "tcp_check %d"} {
+		closed := closedPort(t).(*net.TCPAddr)
+		for backend, want := range map[net.Addr]string{
+			closed:       "Start the backend " + closed.String(),
+			says(t, "a"): "Repair what should answer at " + closed.String(),
+		} {
+			if got := adviceAfterCheck(t, fmt.Sprintf(text, closed.Port), backend); !strings.HasPrefix(got, want) {
+				t.Errorf("%s of %v: the advice is %q", text, backend, got)
+			}
+		}
+	}
+}
+
+// adviceAfterCheck returns what to do about a backend whose real check has failed.
+func adviceAfterCheck(t *testing.T, text string, backend net.Addr) string {
+	t.Helper()
+	script, err := expr.Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: new(logtest.Log).Logger()}, nil)
+	s.populate()
+	s.pool.Update([]Endpoint{{Addr: netip.MustParseAddrPort(backend.String()), Weight: 1, Checked: true}})
+	b := s.pool.Backends()[0]
+	s.pool.SetHealth(b, check.CompileAt(script, b.Addr)(t.Context()))
+	return s.problems()[0].Words("a", "").Remedy
 }
 
 // TestFullBackends: a backend that is full gets clients only while no other one has room, and for a minute at most.

@@ -115,6 +115,19 @@ func isUnconnected(err error) bool {
 	return ok && failed.Op == "dial" || errors.Is(err, syscall.ECONNREFUSED)
 }
 
+// elsewhere returns the address at which the check of a backend has failed, if that is not the backend's; else zero.
+func (b *Backend) elsewhere(err error) netip.AddrPort {
+	failed, ok := errors.AsType[*net.OpError](err)
+	if !ok || failed.Addr == nil {
+		return netip.AddrPort{}
+	}
+	at, _ := netip.ParseAddrPort(failed.Addr.String())
+	if at.Port() == b.Addr.Port() && at.Addr().WithZone("") == b.Addr.Addr().WithZone("") {
+		return netip.AddrPort{}
+	}
+	return at
+}
+
 // SetAlgorithm changes how the pool chooses.
 func (p *Pool) SetAlgorithm(a config.ProxyAlgorithm) {
 	p.mu.Lock()
@@ -306,7 +319,7 @@ func (p *Pool) Succeeded(b *Backend, began time.Time) (changed bool) {
 	switch {
 	case !b.unhealthy:
 		b.why = nil
-	case changed && isUnconnected(b.why): // that result of its check is out of date
+	case changed && isUnconnected(b.why) && !b.elsewhere(b.why).IsValid(): // that result of its check is out of date
 		b.why = errAcceptsAgain
 	}
 	return changed
@@ -457,7 +470,7 @@ func (p *Pool) State(b *Backend) State {
 		return s
 	}
 	if b.why != nil && (b.why != errUntried || s.OnTrial) {
-		s.Why, s.Refuses = b.why.Error(), errors.Is(b.why, syscall.ECONNREFUSED)
+		s.Why, s.Refuses = b.why.Error(), errors.Is(b.why, syscall.ECONNREFUSED) && !b.elsewhere(b.why).IsValid()
 		s.failure = b.why
 	}
 	if single, ok := b.why.(unconfirmed); ok {
