@@ -79,7 +79,7 @@ func whyNotStarted(ctx context.Context, s status, hasBegun bool) string {
 		return "it has ended right after its start" + s.unneeded()
 	}
 	// systemd forgets all about an inactive unit that no other one names.
-	return "a condition of its start is not met, or it has ended at once" + s.unneeded()
+	return "a condition of its start is not met, an assertion has failed, or it has ended at once" + s.unneeded()
 }
 
 // failedDependency returns which of the units that a unit needs does not run and why, or "".
