@@ -44,6 +44,8 @@ type examiner struct {
 type examination struct {
 	dbreport.Examination
 	run string
+	// besidePolls reports that it has failed while polls did, too. Then it says no more than they do.
+	besidePolls bool
 }
 
 // reacher is a server that other hosts follow over the network.
@@ -147,10 +149,21 @@ func (e *examiner) record(x dbreport.Examination, run string, began time.Time) (
 	return x, isNews
 }
 
-// recordFailure makes a failed examination a problem until one works. s is the state at its start.
+// recordFailure makes a failed examination a problem until one works, or the polls that have failed with it do. s is the state at its start.
 func (e *examiner) recordFailure(s rules.State, err error) {
 	failure := dbreport.Examination{Primary: s.Server.Writable, Error: err.Error(), ErrorFaults: fault.Of(err)}
-	e.failed.Store(&examination{Examination: failure, run: s.Server.RunID})
+	besidePolls := s.Polls.Failures > 0 || e.runner.State().Polls.Failures > 0
+	e.failed.Store(&examination{Examination: failure, run: s.Server.RunID, besidePolls: besidePolls})
+}
+
+// failure returns the examination that has failed and still counts, or nil.
+func (e *examiner) failure(s rules.State) *examination {
+	x := e.failed.Load()
+	if x != nil && x.besidePolls && s.Polls.Failures == 0 {
+		e.failed.CompareAndSwap(x, nil)
+		return nil
+	}
+	return x
 }
 
 // unready returns why this host would probably fail to take over, "" if nothing speaks against it.
@@ -264,7 +277,7 @@ func (e *examiner) known() dbreport.Examination {
 		found = x.Examination
 		found.MistakeText = found.Mistake.String()
 	}
-	if x := e.failed.Load(); counts(x) {
+	if x := e.failure(s); counts(x) {
 		found.Error, found.ErrorFaults = x.Error, x.ErrorFaults
 	}
 	switch d := s.Summary(e.runner.Config); {

@@ -258,9 +258,12 @@ func (d *driver) MarkLog(context.Context) func(context.Context) database.Ending 
 	}
 }
 
-func (d *driver) Examine(context.Context) (x dbreport.Examination, err error) {
+func (d *driver) Examine(ctx context.Context) (x dbreport.Examination, err error) {
 	err = d.do(func() error {
 		faults := d.db.faults[d.host]
+		if d.server().Hung {
+			return database.ErrHung
+		}
 		if faults.Unexamined && d.server().IsWritable() {
 			return errors.New("no response")
 		}
@@ -273,6 +276,12 @@ func (d *driver) Examine(context.Context) (x dbreport.Examination, err error) {
 		}
 		return nil
 	})
+	if errors.Is(err, database.ErrHung) {
+		select {
+		case <-ctx.Done():
+		case <-time.After(2 * time.Second):
+		}
+	}
 	return x, err
 }
 

@@ -91,6 +91,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the server of HOST is made writable", func(s *databaseStory, a arguments) { s.Database.MakeWritable(a.hosts[0]) }},
 	{"the disk of HOST has no room for a copy", serverFault(func(f *sim.ServerFaults) { f.LacksRoom = true })},
 	{"the log of HOST hangs", serverFault(func(f *sim.ServerFaults) { f.LogHangs = true })},
+	{"an operator runs doctor on HOST", func(s *databaseStory, a arguments) {
+		if _, err := a.hosts[0].Core().Doctor(s.t.Context()); err != nil {
+			s.t.Error(err)
+		}
+	}},
 	{"the server of HOST hangs", func(s *databaseStory, a arguments) { s.Database.Hang(a.hosts[0]) }},
 	{"the server of HOST loads a copy", func(s *databaseStory, a arguments) { s.Database.Load(a.hosts[0]) }},
 	{"the server of HOST goes on", func(s *databaseStory, a arguments) { s.Database.Resume(a.hosts[0]) }},
