@@ -59,7 +59,7 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 	c, err := ha.local.connect(ctx)
 	if err != nil && ha.shouldWaitForStart(ctx, p, err) {
 		// After a crash this can take long, and another start would begin again.
-		c, err := ha.launcher.awaitConnection(ctx)
+		c, err := ha.launcher.awaitRunning(ctx)
 		if !errors.Is(err, errStuck) {
 			return c, err
 		}

@@ -44,6 +44,7 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 	if err := la.process.kill(); err != nil { // a crashed server can have left processes
 		return err
 	}
+	la.service().NoteStart() // systemd may be about to start it for somebody else
 	if err := la.service().AwaitTurn(ctx); err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func (la *launcher) service() service.Service {
 		Command:   la.startCommand,
 		Process:   la.process.pid,
 		Log:       la.install.log,
-		Explain:   lastError,
+		Explain:   la.install.explainStart,
 		Diagnose:  la.diagnoseStart,
 		Owner:     la.install.owner,
 		LastStart: &la.lastStart,
@@ -161,6 +162,22 @@ func (la *launcher) startAndConnect(ctx context.Context, primary string) (*sessi
 		return nil, err
 	}
 	return la.awaitConnection(ctx)
+}
+
+// awaitRunning is awaitConnection for a server that was already running. Somebody else may have
+// started it, so the log of the daemon's last start does not tell why it ends.
+func (la *launcher) awaitRunning(ctx context.Context) (*session, error) {
+	isStarting := !la.process.isStopping()
+	since := service.LogPositionNow(la.install.owner, la.install.log)
+	c, err := la.awaitConnection(ctx)
+	if _, running := la.process.postmaster(); err == nil || running || !isStarting {
+		return c, err
+	}
+	if reason := la.install.explainStart(since.Read()); reason != "" {
+		la.lastStart = *since
+		return nil, la.service().Failure(reason)
+	}
+	return nil, err
 }
 
 // awaitConnection returns a connection to a server that has been started, or errStuck.

@@ -13,7 +13,7 @@ import (
 
 // This file explains failures from the server log. The log is untrusted input: clients can write
 // any text there, also whole lines. So no decision depends on it, and only messages that are known
-// to contain no statement and no value leave this file.
+// to contain no statement and no value leave this file. log_fatal.go explains the other failed starts.
 
 // entry finds the severity and the message in a line. The continuation lines of a statement begin
 // with a tab. A verbose log has an error code.
@@ -68,6 +68,8 @@ var (
 	wrongLine = messageMatcher(`(unrecognized configuration parameter FILE|syntax error) in file FILE line \d+`,
 		`invalid value for parameter FILE`,
 		`could not open configuration (file|directory) FILEREASON`)
+	// lowerSetting finds the detail that names the limit with which a replica does not start.
+	lowerSetting = messageMatcher(`(` + strings.Join(limits, "|") + `) = \d{1,10} is a lower setting than on the primary server, where its value was \d{1,10}`)
 	// refusal finds in the journal why Debian's program starts no server.
 	refusal = messageMatcher(`Error: (invalid line \d+ in [\w./@+-]+|[\w./@+-]+ is not accessible or does not exist|Port conflict|Config owner \S+ and data owner \S+ do not match)`)
 	// streamError finds why the WAL receiver has exited, and streamReason finds the cause that the
@@ -108,6 +110,8 @@ func findLastError(log []byte) (found string, isWALLost bool) {
 		switch {
 		case severity == "LOG":
 			before = cmp.Or(wrongLine(text), before)
+		case severity == "DETAIL" && strings.HasSuffix(found, "insufficient parameter settings") && lowerSetting(text) != "":
+			found += ": " + lowerSetting(text)
 		case severity != "FATAL" && severity != "PANIC":
 		case lostWAL(text) != "":
 			found = lostWAL(text)
