@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -32,8 +33,9 @@ type unitReader interface {
 // startWatch knows how the last start of the server has failed.
 type startWatch struct {
 	systemd unitReader
-	reading atomic.Bool                    // the journal is read
-	faults  atomic.Pointer[problem.Faults] // each change stores another pointer
+	output  func(context.Context, systemd.Unit) string // see outputOf
+	reading atomic.Bool                                // the journal is read
+	faults  atomic.Pointer[problem.Faults]             // each change stores another pointer
 }
 
 // lastFaults returns why the last start has failed, or nil.
@@ -66,8 +68,11 @@ func (w *startWatch) look(ctx context.Context, name string, s settings) {
 		defer w.reading.Store(false)
 		failure := failedStart{Unit: shell.Word(name), Log: shownPath(s.logFile, "its log")}
 		reason := lastErrors(logSince(s, unit.FailedAt), unit.FailedPID)
-		if reason == "" { // the line of the journal can quote a password, so it only chooses among known words
-			reason = service.SystemError(w.systemd.LastLine(context.WithoutCancel(ctx), unit))
+		if reason == "" {
+			ctx := context.WithoutCancel(ctx)
+			last := w.systemd.LastLine(ctx, unit) // this also gives the journal time to catch up
+			// Any other line can quote a password, so it only chooses among known words.
+			reason = cmp.Or(service.SystemError(last), configError(w.output(ctx, unit)))
 		}
 		if reason != "" {
 			failure.Hint = fmt.Sprintf(" (%s)", reason)

@@ -29,7 +29,8 @@ func (f *fakeUnit) LastLine(context.Context, systemd.Unit) string { return <-f.l
 func TestFailedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeUnit{lines: make(chan string)}
-		w := startWatch{systemd: f}
+		output := ""
+		w := startWatch{systemd: f, output: func(context.Context, systemd.Unit) string { return output }}
 		look := func(unit systemd.Unit) {
 			f.unit = unit
 			w.look(t.Context(), "redis.service", settings{})
@@ -50,6 +51,10 @@ func TestFailedStart(t *testing.T) {
 		look(failed)
 		f.lines <- ">>> 'requirepass two words'"
 		want("Redis ends with an error when it starts")
+		output = "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nwrong\n"
+		look(failed)
+		f.lines <- "wrong"
+		want("Redis ends with an error when it starts (its configuration")
 		look(systemd.Unit{}) // an operator has stopped it
 		want("")
 
