@@ -40,24 +40,28 @@ func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, i
 	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil && !isLate(c) }) {
 		return nil
 	}
-	if f := on(x.servedUntil(outage)...); f != nil {
+	servedLast := x.servedUntil(outage)
+	if f := worstFault(failures, func(e effect) bool { return slices.Contains(servedLast, e.host) }); f != nil {
 		return f
 	}
 	wentLater := func(c roster.Candidate) bool {
 		return isLate(c) || c.Status == catalog.Left && x.isDuring(outage, c.Since)
 	}
-	failedWithIt := func(i impact) bool {
-		return i.Code == problem.CheckFails.Code && i.Since.Sub(began).Abs() <= smallDoubt
-	}
-	if i := slices.IndexFunc(failures, failedWithIt); i >= 0 && slices.ContainsFunc(s.Candidates, wentLater) {
-		return failures[i].fault
-	}
-	if slices.ContainsFunc(active, isLate) { // its absence hides what it had
-		return nil
-	}
 	stopped := s.Select(func(c roster.Candidate) bool {
 		return c.Status == catalog.Left && began.Sub(c.Since) <= availability.HandOver && c.Since.Sub(began) <= stopTakes
 	})
+	stoppedWithIt := slices.ContainsFunc(stopped, func(c roster.Candidate) bool { return !wentLater(c) })
+	failedWithIt := func(i impact) bool {
+		return i.Code == problem.CheckFails.Code && i.Since.Sub(began).Abs() <= smallDoubt
+	}
+	switch i := slices.IndexFunc(failures, failedWithIt); {
+	case i >= 0 && !stoppedWithIt && slices.ContainsFunc(s.Candidates, wentLater):
+		return failures[i].fault
+	case slices.ContainsFunc(active, isLate): // its absence hides what it had
+		return nil
+	case len(late) > 0: // one of them may have served last
+		return on(addresses(stopped)...)
+	}
 	return cmp.Or(on(addresses(stopped)...), on(addresses(s.Candidates)...))
 }
 
