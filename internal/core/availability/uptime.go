@@ -36,10 +36,14 @@ type Witnessed struct {
 	BeganAt netip.Addr `json:"began_at"`
 }
 
+// maxSkew is by how much clocks may differ. A host with a later beginning has forgotten the first part, as by a reboot.
+const maxSkew = 10 * time.Second
+
 // DatedBy returns it with the beginning that the host at which it began has for it, if any. Their clocks can differ.
 func (w Witnessed) DatedBy(ended, lasting []Period) Witnessed {
 	for _, own := range slices.Concat(ended, lasting) {
-		if own.Subject == w.Subject && own.State == w.State && (own.To.IsZero() || own.To.After(w.From)) {
+		isSame := (own.To.IsZero() || own.To.After(w.From)) && own.From.Sub(w.From) <= maxSkew
+		if own.Subject == w.Subject && own.State == w.State && isSame {
 			w.From, w.OrEarlier, w.Unnoticed = own.From, own.OrEarlier, own.Unnoticed
 			break
 		}

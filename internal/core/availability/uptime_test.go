@@ -39,8 +39,9 @@ func TestWitnessedIsDatedByItsHost(t *testing.T) {
 		ended, lasting []Period
 		want           int64
 	}{
-		"it lasts there":        {nil, []Period{down(130, 0)}, 130},
-		"it has moved on":       {[]Period{down(130, 160)}, nil, 130},
+		"it lasts there":        {nil, []Period{down(105, 0)}, 105},
+		"it is active again":    {nil, []Period{down(150, 0)}, 100},
+		"it has moved on":       {[]Period{down(105, 160)}, nil, 105},
 		"the host has another":  {[]Period{down(10, 20)}, nil, 100},
 		"the host has rebooted": {nil, nil, 100},
 	} {
