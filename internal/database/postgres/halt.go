@@ -67,6 +67,7 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 			"alias", ha.opts.Alias)
 	}
 	if err == nil {
+		ha.launcher.lastStart.NoteConnection()
 		row, err := c.values(ctx, 2, "SELECT pg_is_in_recovery()::text, current_setting('synchronous_standby_names')")
 		isReplica := err == nil && row[0] == "true"
 		var why database.RestartReason

@@ -47,6 +47,8 @@ func (h *installation) readProgram() (program []byte) {
 var (
 	// linePID finds the process in the prefix of a line, as PostgreSQL and the distributions set it.
 	linePID = regexp.MustCompile(`^[^\[]*\[(\d+)[\]-]`)
+	// ofSession finds an error with a user and a database in its prefix, as the distributions set it.
+	ofSession = regexp.MustCompile(`\S@\S+ FATAL: `)
 	// startupEnd matches the postmaster's message about the process that replays the WAL.
 	startupEnd = regexp.MustCompile(`^startup process \(PID (\d+)\) (exited|was terminated)`)
 )
@@ -77,7 +79,7 @@ func fatalError(log []byte) (found string) {
 			}
 		}
 	}
-	if len(processes) == 1 { // a postmaster that ends early logs nothing after its error
+	if len(processes) == 1 && !ofSession.Match(log) { // a postmaster that ends early logs nothing after its error
 		return errorOf[pid]
 	}
 	return found

@@ -24,7 +24,8 @@ func TestFatalError(t *testing.T) {
 		"[3] app@app FATAL:  bad login" + startupEnds:                              "",
 		"[1] LOG:  starting PostgreSQL\n[3] app@app FATAL:  bad login":             "",
 		"[3] app@app FATAL:  the database system is starting up":                   "",
-		"FATAL:  no luck": "",
+		"[3] app@app FATAL:  bad login":                                            "",
+		"FATAL:  no luck":                                                          "",
 	} {
 		got := fatalError([]byte(log + "\n"))
 		if got != "" {

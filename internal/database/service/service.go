@@ -52,6 +52,9 @@ type LogPosition struct {
 	connected bool
 }
 
+// NoteConnection records that the server has accepted a connection, so the log since then is not that of a failed start.
+func (p *LogPosition) NoteConnection() { p.connected = true }
+
 // LogPositionNow returns the present position in the log.
 func LogPositionNow(owner datadir.Owner, log func() []string) *LogPosition {
 	s := &LogPosition{at: time.Now(), owner: owner, log: log, sizes: map[string]int64{}}
@@ -130,7 +133,7 @@ func Connect[C any](ctx context.Context, s Service, connect func(context.Context
 	for {
 		c, err := connect(ctx)
 		if err == nil {
-			s.LastStart.connected = true
+			s.LastStart.NoteConnection()
 			return c, nil
 		}
 		if _, running := s.Process(); !running && s.LastStart.connected { // as in a restart by an operator
