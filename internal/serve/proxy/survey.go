@@ -275,8 +275,8 @@ func repairOf(b *Backend, state State) string {
 		return fmt.Sprintf("Correct backends, to or listen of this listener in the file, and reload: the backend %v needs another address or port than the listener.", b.Addr)
 	case check.CannotRun(state.failure):
 		return "Repair the check of this listener: a program that it needs cannot run. The backends may work."
-	case b.elsewhere(state.failure).IsValid():
-		return fmt.Sprintf("Repair what should answer at %v, or correct the check of this listener and reload: it asks there for the backend %v, which may work.", b.elsewhere(state.failure), b.Addr)
+	case b.elsewhere(state.failure).IsValid() && !isUnanswered(state.failure):
+		return fmt.Sprintf("Repair what should answer at %v, or correct the check of this listener and reload: it asks there for the backend %v.", b.elsewhere(state.failure), b.Addr)
 	case state.Refuses:
 		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, see whether it listens at that address, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
 	case errors.Is(state.failure, check.ErrNotReady):
