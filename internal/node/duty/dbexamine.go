@@ -153,6 +153,9 @@ func (e *examiner) record(x dbreport.Examination, run string, began time.Time) (
 func (e *examiner) recordFailure(s rules.State, err error) {
 	failure := dbreport.Examination{Primary: s.Server.Writable, Error: err.Error(), ErrorFaults: fault.Of(err)}
 	besidePolls := s.Polls.Failures > 0 || e.runner.State().Polls.Failures > 0
+	if earlier := e.failed.Load(); besidePolls && earlier != nil && earlier.run == s.Server.RunID && !earlier.besidePolls {
+		return // that one has a cause of its own
+	}
 	e.failed.Store(&examination{Examination: failure, run: s.Server.RunID, besidePolls: besidePolls})
 }
 
