@@ -280,9 +280,11 @@ func (f Finding) with(text string) string {
 		return text
 	}
 	at := f.Since.Local().Format(time.DateTime)
-	switch {
+	switch row, _ := problem.Lookup(f.Code); {
 	case f.OrEarlier:
 		return text + " (since " + at + " or earlier)"
+	case row.FromLastGood:
+		return text + " (since " + at + " or later)"
 	case f.Kind == problem.KindDead: // its last heartbeat dates it
 		return text + " (since " + at + ")"
 	}

@@ -2,6 +2,7 @@ package why
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,5 +31,17 @@ func TestBegins(t *testing.T) {
 	p.Nodes[1].Journal = entries
 	if h := Review(p); len(h.Incidents) != maxIncidents || !h.Begins.Equal(h.Incidents[0].Begin) {
 		t.Errorf("%d incidents, everything since %v", len(h.Incidents), h.Begins)
+	}
+}
+
+// Only the active host records what its clients got, so a missing journal can hide an outage in any incident.
+func TestIncidentsWithoutAJournal(t *testing.T) {
+	h := History{Incidents: []Incident{{}}}
+	if got := h.Short(); !strings.Contains(got, "1 incident without an outage") {
+		t.Errorf("with all journals: %s", got)
+	}
+	h.Missing = []string{"srv1"}
+	if got := h.Short(); !strings.Contains(got, "1 incident of which no outage is known") {
+		t.Errorf("without a journal: %s", got)
 	}
 }

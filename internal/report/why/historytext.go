@@ -27,7 +27,10 @@ func (h History) Short() string {
 	b.WriteString(h.heading())
 	outages := selected(h.Incidents, func(i Incident) bool { return i.Out+i.Degraded+i.Halted > 0 || i.Unsure || i.Removed })
 	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
-	if others := len(h.Incidents) - len(outages); others > 0 {
+	switch others := len(h.Incidents) - len(outages); {
+	case others > 0 && len(h.Missing) > 0: // as in sum
+		fmt.Fprintf(&b, "  and %s of which no outage is known\n", count(others, "incident"))
+	case others > 0:
 		fmt.Fprintf(&b, "  and %s without an outage\n", count(others, "incident"))
 	}
 	return b.String()

@@ -123,7 +123,7 @@ var words = map[Code]struct {
 }{
 	Unknown:        {"the cause is not known", "", false},
 	Free:           {"no other host was active", "", false},
-	CheckFailed:    {"the health check on {node} failed", "Not resolved: the service on {node} still does not work. To test it there: mrkmctl check {alias}", true},
+	CheckFailed:    {"the health check on {node} failed", "Not resolved: the health check on {node} still fails. To test it there: mrkmctl check {alias}", true},
 	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Not resolved: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl check {alias}", true},
 	NotChosen:      {"follow no longer passed on {node}", "The log of the other tool says whether it has switched over, and why", false},
 	Changed:        {"{keys} had just been changed on {node}", "", false},
