@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"hash/maphash"
 	"log/slog"
 	"sync"
@@ -430,7 +431,9 @@ func (f *Forwarder) recordFailure(fl *flight, u *upstream, sent int64, err error
 // timedOut notes that an upstream has not responded in time. The reason may be the name: its own servers are dead,
 // and the upstream waits for them. So the upstream gets another query, too.
 func (f *Forwarder) timedOut(fl *flight, u *upstream, sent int64, err error, now int64, o *outbox) {
-	u.health.failure = nil
+	if u.health.failure = nil; errors.Is(err, errOnlyMalformed) {
+		u.health.failure = err
+	}
 	if f.recordFailure(fl, u, sent, err, now, o) {
 		f.probeKnownQuery(u, fl.group, now, o)
 	}

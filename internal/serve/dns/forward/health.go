@@ -66,7 +66,7 @@ type health struct {
 	lastResponse int64
 	down         bool  // failed, and logged
 	overdue      bool  // it has failed, and each response since was late
-	failure      error // of the last query; nil: it got a response, or timed out
+	failure      error // of the last query; nil: it got a response that could be read, or none
 	lastProbe    int64 // when it was queried only to check it
 	// pause is how long it is not queried while all are down, and pausedUntil the end of that.
 	pause       time.Duration

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,7 +9,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// The log names malformed responses. Over UDP they may be forged, so the forwarder still waits for another one.
+// The log and the reports name malformed responses. Over UDP they may be forged, so the forwarder still waits for another one.
 func TestMalformedResponsesAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t, false, func(q *dns.Msg, respond func(*dns.Msg)) error {
@@ -21,5 +22,9 @@ func TestMalformedResponsesAreLogged(t *testing.T) {
 		time.Sleep(totalTime)
 		synctest.Wait()
 		h.logged.Want(t, 2, "upstream failed", "only malformed responses arrived")
+		all := h.Problems()
+		if len(all) != 1 || !strings.Contains(all[0].Words("a", "").Text(), "only malformed responses arrived") {
+			t.Errorf("the problems are %+v", all)
+		}
 	})
 }
