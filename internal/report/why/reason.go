@@ -52,6 +52,8 @@ type Reason struct {
 	couldNotServe bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
 	isSampled bool
+	// foundAt is when the check made the host unhealthy. Only from then on is the fault certain.
+	foundAt time.Time
 }
 
 // Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.
@@ -270,7 +272,7 @@ func (s *story) again(r Reason) string {
 			return "Resolved: taking over has succeeded on " + e.Name + " since then"
 		}
 		if e := s.firstAfter(r, func(e *Event) bool { return e.is(journal.Active) && !e.isFailure() }); e != nil {
-			return "Taking over succeeded on " + e.Name + " at " + s.clock(e.Time) + ", and has failed again since then"
+			return e.Name + " became active at " + s.clock(e.Time) + ", and taking over has failed there again since then"
 		}
 		c, isCandidate := s.service.Candidate(r.Node)
 		if !isCandidate {
