@@ -21,6 +21,7 @@ type serverState struct {
 	storedOffset uint64   // the value of offsetKey
 	bind         []string // of the running server
 	evicts       string   // see evictionPolicy
+	announces    string   // replica-announce-ip; untrusted
 	buffering    bool     // clients use most of the memory
 	persistence  persistence
 	refused      error // the refusal of a command that a takeover needs
@@ -53,6 +54,7 @@ const (
 	replyBind
 	replyFsync
 	replyMemory
+	replyAnnounce
 )
 
 // pollCommands change nothing. Between MULTI and DISCARD, the server only checks whether it would
@@ -69,6 +71,7 @@ var pollCommands = append([]command{
 	replyBind:        {"CONFIG", "GET", "bind"},
 	replyFsync:       {"CONFIG", "GET", "appendfsync"},
 	replyMemory:      {"INFO", "memory"},
+	replyAnnounce:    {"CONFIG", "GET", "replica-announce-ip"},
 	{"MULTI"},
 	{"REPLICAOF", "127.0.0.1", "none"},
 	{"WAIT", "0", "0"},
@@ -104,6 +107,7 @@ func parsePoll(replies []reply) (serverState, error) {
 	state := serverState{
 		bind:        strings.Fields(replies[replyBind].text),
 		evicts:      evictionPolicy(replies[replyMemory].text),
+		announces:   replies[replyAnnounce].text,
 		buffering:   isMostlyBuffers(replies[replyMemory].text),
 		persistence: parsePersistence(replies[replyPersistence].text),
 		refused:     firstForbidden(replies[replyMinReplicas:]),

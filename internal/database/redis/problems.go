@@ -1,6 +1,8 @@
 package redis
 
 import (
+	"net/netip"
+
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
 )
@@ -24,6 +26,20 @@ var evictsKeys = dbreport.Define[eviction](problem.Row{
 })
 
 type eviction struct{ Alias, Policy string }
+
+var wrongAnnouncement = dbreport.Define[announcement](problem.Row{
+	Code: "redis-wrong-announce-ip", Severity: problem.Warning, Explains: []problem.Code{problem.Behind.Code},
+	Title: "Redis of {alias} on {host} has a wrong replica-announce-ip",
+	Reason: "replica-announce-ip is {value}, and the host has {wanted}. Once the replica connects with it, " +
+		"the primary does not count it for this host, and a takeover can wait for a lost primary",
+	Remedy: "Run on {host}: redis-cli CONFIG SET replica-announce-ip {wanted}, and then redis-cli CLIENT KILL TYPE master. " +
+		"Stop what has changed it, such as a configuration tool: the daemon owns this setting.",
+})
+
+type announcement struct {
+	Alias, Value string
+	Wanted       netip.Addr
+}
 
 // Compare returns the problems that only a comparison of the hosts of a database shows.
 func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
