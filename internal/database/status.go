@@ -82,6 +82,9 @@ type Status struct {
 	NeverJoined bool
 	// Restored reports that the data are a restored backup that nobody has adopted.
 	Restored bool
+	// StoppedAtTarget reports that the only sign of Restored is a recovery that stopped at a target.
+	// A replica with such a setting does that, too. Only the words of reports depend on it.
+	StoppedAtTarget bool
 	// Filtered reports that a replica's settings have dropped rows of transactions that it received.
 	// Its host has to ask the primary for a sync group without it.
 	Filtered bool

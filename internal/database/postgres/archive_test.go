@@ -113,6 +113,9 @@ func TestArchive(t *testing.T) {
 		}
 		return st.Restored
 	}
+	if st, err := restored.Poll(t.Context()); err != nil || !st.Restored || !st.StoppedAtTarget {
+		t.Errorf("only the history shows the restore: %+v, %v", st, err)
+	}
 	restored.write(t, "recovery.signal", "") // it stays if systemd has started the server as a replica
 	if !isRestored() {
 		t.Error("a daemon would replace what was restored")

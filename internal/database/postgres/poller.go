@@ -147,6 +147,7 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	seen.SystemID = c.system
 	seen.Position = c.position
 	seen.Restored = po.backup.isRestored(c.position.Timeline)
+	seen.StoppedAtTarget = po.backup.stoppedAtTarget(seen.Status)
 	seen.refused = isRefused(err)
 	// After any other error, the server may work for clients: pg_hba.conf can refuse this daemon,
 	// or all connections are in use.
@@ -188,6 +189,7 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 		return err
 	}
 	seen.Restored, seen.chosen = ob.backup.classify(c.server, seen.Status)
+	seen.StoppedAtTarget = ob.backup.stoppedAtTarget(seen.Status)
 	if seen.Writable {
 		seen.NoWrites = problem.FirstOf(seen.NoWrites, seen.settings.mistakes(forWrites))
 		seen.ShutsOut = seen.settings.closedPort()

@@ -35,12 +35,23 @@ func (rb *restoredBackup) isRestored(timeline uint64) bool {
 	if rb.isRestoring() {
 		return true
 	}
-	history, _ := rb.data.Owner.Read(rb.timelines.path(timeline)) // the first timeline has none
-	if text := strings.TrimSpace(string(history)); text == "" || strings.HasSuffix(text, "no recovery target specified") {
+	if !rb.beganAtTarget(timeline) {
 		return false
 	}
 	chosen, _ := rb.data.Owner.Read(rb.chosenFile())
 	return string(chosen) != fmt.Sprint(timeline)
+}
+
+// beganAtTarget reports whether a timeline began where a recovery reached its target.
+func (rb *restoredBackup) beganAtTarget(timeline uint64) bool {
+	history, _ := rb.data.Owner.Read(rb.timelines.path(timeline)) // the first timeline has none
+	text := strings.TrimSpace(string(history))
+	return text != "" && !strings.HasSuffix(text, "no recovery target specified")
+}
+
+// stoppedAtTarget returns [database.Status.StoppedAtTarget].
+func (rb *restoredBackup) stoppedAtTarget(st database.Status) bool {
+	return st.Restored && !rb.isRestoring() && rb.beganAtTarget(st.Timeline)
 }
 
 // recoverySignal is the file with which PostgreSQL restores a backup. It stays if there is a

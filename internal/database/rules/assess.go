@@ -48,6 +48,9 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	switch {
 	case server.Empty, server.RepairIncomplete:
 		return unusable(server.NoCopy().Error())
+	case server.Restored && server.StoppedAtTarget:
+		return backup("its data are from a recovery that stopped at a recovery_target setting, " +
+			"as in a restore or on a replica that still has one")
 	case server.Restored:
 		return backup("its data are a restored backup")
 	case systemID == "":

@@ -221,3 +221,11 @@ func TestOtherDataAreNamedAsProved(t *testing.T) {
 		}
 	}
 }
+
+// A replica that has promoted itself at a recovery target is treated like a restored backup, and not called one.
+func TestRecoveryTargetProvesNoRestore(t *testing.T) {
+	got := Assess(database.Status{SystemID: "s", Restored: true, StoppedAtTarget: true}, "s", Watermark{}, 1)
+	if got.Grade != Foreign || !got.Backup || strings.Contains(got.Why, "are a restored backup") || !strings.Contains(got.Why, "recovery_target") {
+		t.Errorf("%+v", got)
+	}
+}
