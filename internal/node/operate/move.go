@@ -125,10 +125,36 @@ func heldForMove(alias, user string, target catalog.Owner) holdArgs {
 // If the target is active, they first wait for its record. That can be lost on its way, and without it the duty would seem to be free.
 func (c *Commands) endMove(ctx context.Context, alias string, target catalog.Owner, hosts []roster.Host) {
 	r := holdArgs{Alias: alias, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}
-	if n, _ := c.service(alias).Candidate(target); n.HasDuty() {
+	ctx, s := context.WithoutCancel(ctx), c.service(alias)
+	if n, _ := s.Candidate(target); n.HasDuty() {
 		r.Target, r.Version = target, versionOf(c.View(), target)
+	} else if !s.IsExclusive() {
+		c.endInTurn(ctx, s, hosts, r)
+		return
 	}
-	_ = c.sendAll(context.WithoutCancel(ctx), hosts, r) // the holds end by themselves, too
+	_ = c.sendAll(ctx, hosts, r) // the holds end by themselves, too
+}
+
+// After a failed move, each host gets turnTakes to take the free duty, and all of them turnsTake.
+const turnTakes, turnsTake = 300 * time.Millisecond, time.Second
+
+// endInTurn ends holds in the order of priorities. Hosts that are let go at once still see each other as
+// held back, and without a lease each of them would take the duty.
+func (c *Commands) endInTurn(ctx context.Context, s roster.Service, hosts []roster.Host, r holdArgs) {
+	isTaken := func(v *catalog.View) bool {
+		return slices.ContainsFunc(roster.ServiceOf(v, s.Name, nil).Candidates, roster.Candidate.HasDuty)
+	}
+	place := func(h roster.Host) int {
+		return slices.IndexFunc(s.Candidates, func(n roster.Candidate) bool { return n.Address == h.Address })
+	}
+	turns, cancel := context.WithTimeout(ctx, turnsTake)
+	defer cancel()
+	var sending sync.WaitGroup
+	for _, h := range slices.SortedFunc(slices.Values(hosts), func(a, b roster.Host) int { return place(a) - place(b) }) {
+		sending.Go(func() { _ = c.sendAll(ctx, []roster.Host{h}, r) })
+		c.awaitView(turns, turnTakes, isTaken)
+	}
+	sending.Wait()
 }
 
 // confirmCloud waits until the cloud delivers the addresses of an alias to its new active host.

@@ -310,6 +310,32 @@ func TestDoctor(t *testing.T) {
 	})
 }
 
+// TestFailedMoveHasOneSuccessor: the hosts that were held back do not all take the free service.
+func TestFailedMoveHasOneSuccessor(t *testing.T) {
+	oneActiveOf(t, 4, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Net.SetDelay(time.Millisecond, 40*time.Millisecond)
+		c.Hosts[1].FailHooks(true)
+		for range 12 {
+			began := time.Now()
+			if got := order(t, c.Hosts[1], control.Order{Action: "move", Alias: sim.Service, To: "server-02"}); !strings.HasPrefix(got, "NOT MOVED") {
+				t.Fatalf("move: %s", got)
+			}
+			time.Sleep(10 * time.Second)
+			for _, h := range c.Hosts[2:] {
+				if took := h.Logged(began, "taking the duty"); took != nil {
+					t.Fatalf("%v goes before the master: %v", h.Addr, took)
+				}
+			}
+			if err := c.Hosts[1].Reload(); err != nil { // it forgives the failure
+				t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second)
+		}
+		c.Hosts[1].FailHooks(false)
+		return c.Hosts[0]
+	})
+}
+
 // TestMoveToAHostWhoseHookHangs: the outage ends as soon as it is clear that the wanted host cannot become active.
 func TestMoveToAHostWhoseHookHangs(t *testing.T) {
 	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
