@@ -86,8 +86,15 @@ func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {
 // noteOthers notes what changed on other nodes that are or were active for an alias of this one:
 // their journals may be lost with them.
 func (c *Core) noteOthers(v *catalog.View, was, is *catalog.Name) {
-	if own := is.Of(v.Self()); len(own) == 0 || !own[0].HasDuty() {
+	takesPart := func(n *catalog.Name) bool {
+		own := n.Of(v.Self())
+		return len(own) > 0 && own[0].HasDuty()
+	}
+	if !takesPart(is) {
 		return
+	}
+	if !takesPart(was) { // nothing was noted until now, as before a reload has added the alias
+		was = nil
 	}
 	noted := map[catalog.Owner]bool{v.Self(): true}
 	for _, e := range slices.Concat(was.Entries(), is.Entries()) {

@@ -36,8 +36,6 @@ func (s *story) watchOthers() {
 		switch w := all[peer]; {
 		case e.is(journal.Seen) && e.Entry.Status == string(journal.Active) && !s.hasJournal(peer, e.Time):
 			all[peer] = s.sawActive(w, e)
-		case (e.is(journal.Taking) || e.isTakeover()) && e.Entry.Cause.Is(cause.Silent):
-			s.sawSilent(all, e)
 		case e.is(journal.Stopped):
 			for _, w := range all {
 				w.lose(e.Node, e.Time, Reason{Code: Unknown, Node: w.node}, true)
@@ -118,18 +116,6 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 	}
 	s.tenures = append(s.tenures, t)
 	return &watch{tenure: t, watchers: map[netip.Addr]*run{e.Node: e.run}}
-}
-
-// sawSilent takes from a takeover that a host was active until its last heartbeat. No other entry says
-// so if the next host got the alias later than that one became active.
-func (s *story) sawSilent(all map[netip.Addr]*watch, took *Event) {
-	c := took.Entry.Cause
-	if w := all[c.Node]; s.hasJournal(c.Node, took.Time) || w != nil && w.number >= c.Transition {
-		return
-	}
-	found := *took
-	found.Time, found.Entry = took.began(), journal.Entry{Peer: c.Node, Transition: c.Transition, Reason: journal.Found}
-	all[c.Node] = s.sawActive(all[c.Node], &found)
 }
 
 // saw takes what else a host has recorded about the watched one.

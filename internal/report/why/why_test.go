@@ -36,7 +36,7 @@ import (
 //	node NAME ADDRESS PRIORITY STATE key=value…    as of now; with the priority -, it does not publish the alias
 //	TIME NODE EVENT key=value…                     an entry of its journal; cause=CODE by=NODE detail="…" is why it happened
 //
-// As in a daemon, takeovers get rising numbers, and refer to the last takeover of the node in their cause, or to follows=NUMBER.
+// As in a daemon, takeovers get rising numbers, and refer to the last takeover of the node in their cause.
 func TestExplain(t *testing.T) {
 	time.Local = time.UTC
 	golden.Files(t, "testdata/*.txt", func(t *testing.T, text string) string {
@@ -278,7 +278,7 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 		Error:    v["error"], User: v["user"], Keys: strings.Fields(strings.ReplaceAll(v["keys"], ",", "")), Resumed: strings.Fields(v["resumed"]),
 	}
 	if v.has("cause") {
-		e.Cause = cause.Cause{Code: v["cause"], Detail: v["detail"], Transition: uint64(v.number("follows"))}
+		e.Cause = cause.Cause{Code: v["cause"], Detail: v["detail"]}
 		e.Cause.Node, _ = netip.ParseAddr(v["by"])
 		e.Why = cmp.Or(e.Why, e.Cause.String())
 	}
@@ -329,7 +329,7 @@ func (s *script) addReferences() {
 			numbers[own] = e.Transition
 		}
 		if e.Event == journal.Taking || e.Event == journal.Active {
-			e.Cause.Transition, taking[own] = cmp.Or(e.Cause.Transition, numbers[fmt.Sprint(e.Cause.Node, e.Alias)]), e.Event == journal.Taking
+			e.Cause.Transition, taking[own] = numbers[fmt.Sprint(e.Cause.Node, e.Alias)], e.Event == journal.Taking
 		}
 	}
 }

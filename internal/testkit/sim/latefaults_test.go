@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -93,4 +96,33 @@ func firstFindingAndOthers(t *testing.T, h *sim.Host) (first, others string) {
 	}
 	first, others, _ = strings.Cut(strings.Join(texts, "\n"), "\n")
 	return first, others
+}
+
+// TestLostHostOfAnAddedService: a host that gets a service by a reload knows who had it, if that one is lost with its journal.
+func TestLostHostOfAnAddedService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 2)
+		defer c.Stop()
+		c.OneActive()
+		active, next := c.Hosts[0], c.Hosts[1]
+		var whole config.Config
+		next.Edit(func(cfg *config.Config) {
+			whole = *cfg
+			cfg.Aliases, cfg.HealthChecks, cfg.Duties = nil, nil, nil
+		})
+		active.Start()
+		next.Start()
+		time.Sleep(time.Minute)
+		next.Edit(func(cfg *config.Config) { *cfg = whole })
+		if err := next.Reload(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		active.Kill()
+		lost := time.Now()
+		c.Within(noticed, "a takeover", func() string { return c.Acts(next) })
+		served := time.Now()
+		time.Sleep(time.Minute)
+		wantPeriod(t, next, availability.Down, lost, served)
+	})
 }
