@@ -169,7 +169,6 @@ func (s *story) bringUpToDate(o *outage) {
 func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	o := &outage{span: span{before.to, next.from}, reasons: before.reasonsUntil(earliest(next.from, s.now)), next: next.by}
 	o.unsure = before.by.unwatched && before.to.Equal(before.by.to) || next.by != nil && next.by.found && next.from.Equal(next.by.from)
-	o.unsure = o.unsure || s.dutiless && s.endedBeforeFound(o)
 	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next) || o.reasons[0].isSampled || before.resumesLate(next)
 	wasServed := before.end.isSampled && before.to.After(before.from) // a check has passed while that host served
 	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < time.Second && all[n].goesOnWith(o, s.now) {
@@ -178,15 +177,6 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 		all = all[:n]
 	}
 	return append(all, o)
-}
-
-// endedBeforeFound reports whether a host counted as healthy during all of an outage. Its fault is only dated
-// back to its last good check, and may have begun after another host had recovered.
-func (s *story) endedBeforeFound(o *outage) bool {
-	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
-		isCertain := func(l *lapse) bool { return latest(l.from, l.why.foundAt).Before(o.to) && l.to.After(o.from) }
-		return t.has(o.from) && t.has(o.to) && !slices.ContainsFunc(t.lapses, isCertain)
-	})
 }
 
 // resumesLate reports whether a problem that can end late has kept the host from serving before the next service.

@@ -52,8 +52,6 @@ type Reason struct {
 	couldNotServe bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
 	isSampled bool
-	// foundAt is when the check made the host unhealthy. Only from then on is the fault certain.
-	foundAt time.Time
 }
 
 // Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.

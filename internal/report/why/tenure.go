@@ -302,7 +302,7 @@ func (r *replay) noteHealth(e *Event) {
 		if ending, found := r.endingBehind(e); found {
 			why = ending
 		}
-		why.isSampled, why.foundAt = e.Entry.Unnoticed > 0, e.Time
+		why.isSampled = e.Entry.Unnoticed > 0
 		finish(&r.sick, e.Time)
 		r.sick, r.sickAt, r.judged = r.lapse(e.began(), why), e.Time, true
 	case journal.Healthy:
