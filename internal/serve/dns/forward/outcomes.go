@@ -2,6 +2,7 @@ package forward
 
 import (
 	"cmp"
+	"errors"
 	"hash/crc32"
 	"hash/maphash"
 	"math/bits"
@@ -283,7 +284,7 @@ func (u *upstream) seemsToWork() bool {
 // mayWork is also true for an upstream that has just timed out: it may still pass its test.
 func (u *upstream) mayWork(now int64) bool {
 	h := &u.health
-	justTimedOut := h.down && h.failure == nil && h.silence(now) < attemptTime+minPause
+	justTimedOut := h.down && (h.failure == nil || errors.Is(h.failure, errOnlyMalformed)) && h.silence(now) < attemptTime+minPause
 	return u.seemsToWork() || justTimedOut
 }
 
