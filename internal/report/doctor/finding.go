@@ -284,7 +284,7 @@ func (f Finding) with(text string) string {
 	case f.OrEarlier:
 		return text + " (since " + at + " or earlier)"
 	case row.FromLastGood:
-		return text + " (since " + at + " or later)"
+		return text + " (counted from " + at + ")"
 	case f.Kind == problem.KindDead: // its last heartbeat dates it
 		return text + " (since " + at + ")"
 	}

@@ -47,9 +47,6 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	if len(p.Peers) > 0 && !slices.ContainsFunc(p.Peers, isThere) {
 		return "It was no longer seen at " + at + ", but nothing came from " + brief(t.names(p.Peers)) + " then"
 	}
-	if p.Code == problem.StillUnreached.Code {
-		return "It ended at " + at + ": a test had succeeded, or no host could test any more"
-	}
 	if p.Alias == "" {
 		return ""
 	}
@@ -64,6 +61,9 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	}
 	if e := last(own, func(e *Event) bool { return e.isTakeover() && p.endsAround(e.Time) }); e != nil && p.Code == problem.Unready.Code {
 		return "It was no longer seen at " + at + ", but " + e.Name + " had just taken over"
+	}
+	if p.Code == problem.StillUnreached.Code {
+		return "It ended at " + at + ": a test had succeeded, or no host could test any more"
 	}
 	return ""
 }

@@ -270,13 +270,13 @@ func (s *service) unresolvedBackends(cfg *config.Proxy) map[string]failedLookup 
 
 // repairOf returns what to do about a backend that has failed.
 func repairOf(b *Backend, state State) string {
-	switch {
+	switch asked := b.elsewhere(state.failure); {
 	case state.Status == "skipped":
 		return fmt.Sprintf("Correct backends, to or listen of this listener in the file, and reload: the backend %v needs another address or port than the listener.", b.Addr)
 	case check.CannotRun(state.failure):
 		return "Repair the check of this listener: a program that it needs cannot run. The backends may work."
-	case b.elsewhere(state.failure).IsValid() && !isUnanswered(state.failure):
-		return fmt.Sprintf("Repair what should answer at %v, or correct the check of this listener and reload: it asks there for the backend %v.", b.elsewhere(state.failure), b.Addr)
+	case asked.IsValid() && (asked.Addr() != b.Addr.Addr() || !isUnanswered(state.failure)):
+		return fmt.Sprintf("Repair what should answer at %v, or correct the check of this listener and reload: it asks there for the backend %v.", asked, b.Addr)
 	case state.Refuses:
 		return fmt.Sprintf("Start the backend %v: it refuses connections. If it runs, see whether it listens at that address, compare its port with the one in the file, and look for a firewall that rejects them.", b.Addr)
 	case errors.Is(state.failure, check.ErrNotReady):
