@@ -98,7 +98,7 @@ func (s *Server) followUntil(ctx context.Context, from database.Source, reached 
 			streamedAt = time.Now()
 		case down.Ended, ctx.Err() != nil, time.Since(streamedAt) > followTimeout:
 			return cmp.Or(err, fmt.Errorf(
-				"the server was told to follow %v, and receives nothing from there: its log has the reason", from.Host))
+				"the server was told to follow %v, and receives nothing from there: see the logs of both servers", from.Host))
 		}
 		if err := sleep(ctx); err != nil {
 			return err
