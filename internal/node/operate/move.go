@@ -70,7 +70,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		return nil, control.Errorf(control.Conflict, "nothing was moved: %s has taken over %s meanwhile", still.Label(), o.Alias)
 	}
 	others, active := bystanders(s, from.Address, target), []roster.Host{from}
-	release := sync.OnceFunc(func() { c.endMove(ctx, o.Alias, target, slices.Concat(others, active)) })
+	release := sync.OnceFunc(func() { c.endMove(ctx, s, target, slices.Concat(others, active)) })
 	defer release()
 	r := heldForMove(o.Alias, user, target)
 	err = c.sendAll(ctx, others, r)
@@ -123,13 +123,14 @@ func heldForMove(alias, user string, target catalog.Owner) holdArgs {
 
 // endMove lets hosts have a duty again, even after a failure, or when the operator has given up.
 // If the target is active, they first wait for its record. That can be lost on its way, and without it the duty would seem to be free.
-func (c *Commands) endMove(ctx context.Context, alias string, target catalog.Owner, hosts []roster.Host) {
-	r := holdArgs{Alias: alias, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}
-	ctx, s := context.WithoutCancel(ctx), c.service(alias)
+// before is the service as it was without the holds.
+func (c *Commands) endMove(ctx context.Context, before roster.Service, target catalog.Owner, hosts []roster.Host) {
+	r := holdArgs{Alias: before.Name, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}
+	ctx, s := context.WithoutCancel(ctx), c.service(before.Name)
 	if n, _ := s.Candidate(target); n.HasDuty() {
 		r.Target, r.Version = target, versionOf(c.View(), target)
 	} else if !s.IsExclusive() {
-		c.endInTurn(ctx, s, hosts, r)
+		c.endInTurn(ctx, before, hosts, r)
 		return
 	}
 	_ = c.sendAll(ctx, hosts, r) // the holds end by themselves, too
@@ -138,14 +139,15 @@ func (c *Commands) endMove(ctx context.Context, alias string, target catalog.Own
 // After a failed move, each host gets turnTakes to take the free duty, and all of them turnsTake.
 const turnTakes, turnsTake = 300 * time.Millisecond, time.Second
 
-// endInTurn ends holds in the order of priorities. Hosts that are let go at once still see each other as
+// endInTurn ends holds in the order in which hosts take over. Hosts that are let go at once still see each other as
 // held back, and without a lease each of them would take the duty.
 func (c *Commands) endInTurn(ctx context.Context, s roster.Service, hosts []roster.Host, r holdArgs) {
 	isTaken := func(v *catalog.View) bool {
 		return slices.ContainsFunc(roster.ServiceOf(v, s.Name, nil).Candidates, roster.Candidate.HasDuty)
 	}
 	place := func(h roster.Host) int {
-		return slices.IndexFunc(s.Candidates, func(n roster.Candidate) bool { return n.Address == h.Address })
+		n, _ := s.Candidate(h.Address)
+		return n.Turn
 	}
 	turns, cancel := context.WithTimeout(ctx, turnsTake)
 	defer cancel()

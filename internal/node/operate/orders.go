@@ -267,7 +267,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		}
 		if to != next.Address { // a later replica would go first
 			others := bystanders(s, self, to)
-			defer c.endMove(ctx, name, to, others)
+			defer c.endMove(ctx, s, to, others)
 			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}
 	}

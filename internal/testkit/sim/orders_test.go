@@ -336,6 +336,28 @@ func TestFailedMoveHasOneSuccessor(t *testing.T) {
 	})
 }
 
+// TestFailedMoveSkipsAFailedMaster: a host that has just failed to take over does not go first.
+func TestFailedMoveSkipsAFailedMaster(t *testing.T) {
+	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		master, active := c.Hosts[0], c.Hosts[1]
+		moveTo := func(name string) string {
+			got := order(t, active, control.Order{Action: "move", Alias: sim.Service, To: name})
+			time.Sleep(15 * time.Second)
+			return got
+		}
+		moveTo("server-02")
+		master.FailHooks(true)
+		c.Hosts[2].FailHooks(true)
+		wantWords(t, moveTo("server-01"), "NOT MOVED")
+		began := time.Now()
+		wantWords(t, moveTo("server-03"), "NOT MOVED")
+		if took := master.Logged(began, "taking the duty"); took != nil {
+			t.Errorf("the master has tried again: %v", took)
+		}
+		return active
+	})
+}
+
 // TestMoveToAHostWhoseHookHangs: the outage ends as soon as it is clear that the wanted host cannot become active.
 func TestMoveToAHostWhoseHookHangs(t *testing.T) {
 	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
