@@ -336,24 +336,23 @@ func TestFailedMoveHasOneSuccessor(t *testing.T) {
 	})
 }
 
-// TestFailedMoveSkipsAFailedMaster: a host that has just failed to take over does not go first.
-func TestFailedMoveSkipsAFailedMaster(t *testing.T) {
-	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		master, active := c.Hosts[0], c.Hosts[1]
-		moveTo := func(name string) string {
-			got := order(t, active, control.Order{Action: "move", Alias: sim.Service, To: name})
-			time.Sleep(15 * time.Second)
-			return got
+// TestFailedMoveFollowsRanks: the service does not go to the lowest address.
+func TestFailedMoveFollowsRanks(t *testing.T) {
+	ranked := func(c *sim.Cluster) {
+		attaches(c)
+		for i, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].Rank = 50 * (i + 1) })
 		}
-		moveTo("server-02")
-		master.FailHooks(true)
-		c.Hosts[2].FailHooks(true)
-		wantWords(t, moveTo("server-01"), "NOT MOVED")
-		began := time.Now()
-		wantWords(t, moveTo("server-03"), "NOT MOVED")
-		if took := master.Logged(began, "taking the duty"); took != nil {
-			t.Errorf("the master has tried again: %v", took)
-		}
+	}
+	oneActiveOf(t, 4, ranked, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[3]
+		order(t, active, control.Order{Action: "move", Alias: sim.Service, To: "server-04"})
+		c.Hosts[0].Break()
+		c.Hosts[1].FailHooks(true)
+		time.Sleep(10 * time.Second)
+		wantWords(t, order(t, active, control.Order{Action: "move", Alias: sim.Service, To: "server-02"}), "NOT MOVED")
+		time.Sleep(10 * time.Second)
+		c.Hosts[0].Mend()
 		return active
 	})
 }
