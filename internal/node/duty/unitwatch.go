@@ -104,10 +104,10 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	return max(standbyWatchEvery, rest)
 }
 
-// unstarted is the unit whose start has ended the latest work with an error; zero: there is none.
+// unstarted is the unit that the daemon has just failed to start. It is zero if there is none.
 type unstarted struct {
 	name string
-	// run is its life at the latest look, which the look at seen was the first to find; zero: it did not run.
+	// While the unit runs, run is its invocation ID, and seen is when the watcher first saw that ID.
 	run  string
 	seen time.Time
 }

@@ -136,8 +136,8 @@ func (c *Commands) endMove(ctx context.Context, before roster.Service, target ca
 	_ = c.sendAll(ctx, hosts, r) // the holds end by themselves, too
 }
 
-// After a failed move, each host gets turnTakes to take the free duty, and all of them turnsTake.
-const turnTakes, turnsTake = 300 * time.Millisecond, time.Second
+// After a failed move, turnLimit is how long one host may take to claim the free duty. All turns end after allTurnsLimit.
+const turnLimit, allTurnsLimit = 300 * time.Millisecond, time.Second
 
 // endInTurn ends holds in the order in which hosts take over. Hosts that are let go at once still see each other as
 // held back, and without a lease each of them would take the duty.
@@ -149,12 +149,12 @@ func (c *Commands) endInTurn(ctx context.Context, s roster.Service, hosts []rost
 		n, _ := s.Candidate(h.Address)
 		return n.Turn
 	}
-	turns, cancel := context.WithTimeout(ctx, turnsTake)
+	turns, cancel := context.WithTimeout(ctx, allTurnsLimit)
 	defer cancel()
 	var sending sync.WaitGroup
 	for _, h := range slices.SortedFunc(slices.Values(hosts), func(a, b roster.Host) int { return place(a) - place(b) }) {
 		sending.Go(func() { _ = c.sendAll(ctx, []roster.Host{h}, r) })
-		c.awaitView(turns, turnTakes, isTaken)
+		c.awaitView(turns, turnLimit, isTaken)
 	}
 	sending.Wait()
 }

@@ -62,8 +62,9 @@ func (s *States) missedOutage(now availability.Standing, look Look) []change {
 			continue
 		}
 		down := changeTo(availability.Standing{Subject: now.Subject, State: availability.Down, Causes: []int{i}}, look)
+		down.changed = from
 		up := change{Subject: now.Subject, noted: before}
-		down.changed, up.changed, up.since, up.backTo = from, d.to, d.to, d.to
+		up.changed, up.since, up.backTo = d.to, d.to, d.to
 		return []change{down, up}
 	}
 	return nil
