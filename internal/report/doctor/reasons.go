@@ -2,9 +2,7 @@ package doctor
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
-	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
@@ -12,96 +10,7 @@ import (
 	"murakumo/internal/core/roster"
 )
 
-// This file finds the reasons of an outage: why the active host failed, and why no other one serves.
-
-// stopTakes is how long after the release of its services a daemon that stops may say goodbye.
-const stopTakes = 15 * time.Second
-
-// causeOfOutage returns the fault of the host that was active last, else a fault of another host if each has one: first
-// that of a host which was stopped as the outage began. A host that was still heard during the outage has not begun it by
-// its absence. It returns nil if the cause is not known.
-func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, impacts []impact) *fault {
-	began := outage.Since
-	late := addresses(s.Select(func(c roster.Candidate) bool {
-		h := x.hosts[c.Address] // a daemon that stops is heard until its goodbye, which proves nothing
-		return h != nil && !c.IsAlive() && c.Status != catalog.Left && x.isDuring(outage, h.Heard)
-	}))
-	isLate := func(c roster.Candidate) bool { return slices.Contains(late, c.Address) }
-	impacts = slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return slices.Contains(late, i.effect.host) })
-	failures := slices.DeleteFunc(slices.Clone(impacts), func(i impact) bool { return waysOut[i.Code] != nil })
-	on := func(hosts ...netip.Addr) *fault {
-		isThere := func(e effect) bool { return slices.Contains(hosts, e.host) }
-		return cmp.Or(worstFault(failures, isThere), worstFault(impacts, isThere))
-	}
-	active := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Active })
-	if f := on(addresses(active)...); f != nil {
-		return f
-	}
-	if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return on(c.Address) == nil && !isLate(c) }) {
-		return nil
-	}
-	servedLast := x.servedUntil(outage)
-	if f := worstFault(failures, func(e effect) bool { return slices.Contains(servedLast, e.host) }); f != nil {
-		return f
-	}
-	wentLater := func(c roster.Candidate) bool {
-		return isLate(c) || c.Status == catalog.Left && x.isDuring(outage, c.Since)
-	}
-	stopped := s.Select(func(c roster.Candidate) bool {
-		return c.Status == catalog.Left && began.Sub(c.Since) <= availability.HandOver && c.Since.Sub(began) <= stopTakes
-	})
-	stoppedWithIt := slices.ContainsFunc(stopped, func(c roster.Candidate) bool { return !wentLater(c) })
-	failedWithIt := func(i impact) bool {
-		return i.Code == problem.CheckFails.Code && i.Since.Sub(began).Abs() <= smallDoubt
-	}
-	switch i := slices.IndexFunc(failures, failedWithIt); {
-	case i >= 0 && !stoppedWithIt && slices.ContainsFunc(s.Candidates, wentLater):
-		return failures[i].fault
-	case slices.ContainsFunc(active, isLate): // its absence hides what it had
-		return nil
-	case len(late) > 0: // one of them may have served last
-		return on(addresses(stopped)...)
-	}
-	return cmp.Or(on(addresses(stopped)...), on(addresses(s.Candidates)...))
-}
-
-// isDuring reports whether an outage had surely begun before a time of the host that looks. Clocks differ, so
-// that host must have noticed it by then itself.
-func (x *search) isDuring(outage availability.Standing, at time.Time) bool {
-	follows := func(s availability.Standing) bool { return at.Sub(s.Since.Add(s.Unnoticed)) > smallDoubt }
-	return x.own != nil && follows(outage) && slices.ContainsFunc(x.own.Facts.Lasting, func(p availability.Period) bool {
-		return p.Subject == outage.Subject && p.State == availability.Down && follows(datedBy(outage, p))
-	})
-}
-
-// servedUntil returns the living host that served clients until an outage began, if one tells that.
-func (x *search) servedUntil(outage availability.Standing) (hosts []netip.Addr) {
-	endsService := func(p availability.Period) bool {
-		return p.Subject == outage.Subject && p.AfterService && p.From.Equal(outage.Since)
-	}
-	for _, h := range x.telling() {
-		if slices.ContainsFunc(h.Facts.Lasting, endsService) {
-			hosts = append(hosts, h.Address)
-		}
-	}
-	return hosts
-}
-
-// isAftermath reports whether a fault only says that the data of hosts differ, as they do after any outage of a database.
-func (f *fault) isAftermath() bool {
-	return f.Code == problem.CatchingUp.Code || f.Code == problem.Behind.Code
-}
-
-// behindAftermath returns what stops the host of such a fault, or one that takes over. Without that, it
-// returns nil while a host takes over, and else the fault itself.
-func behindAftermath(f *fault, starting []roster.Candidate, impacts []impact) *fault {
-	hosts := append(addresses(starting), f.Host)
-	cause := worstFault(impacts, func(e effect) bool { return e.Effect == problem.Stops && slices.Contains(hosts, e.host) })
-	if len(starting) > 0 {
-		return cause
-	}
-	return cmp.Or(cause, f)
-}
+// This file finds the reasons of an outage beside its cause: why no other host serves.
 
 // waysOut has the faults that one command ends, with their remedies in an outage that they prolong.
 var waysOut = map[problem.Code]*problem.Row{
