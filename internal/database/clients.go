@@ -50,6 +50,9 @@ type Congestion struct {
 	offset      uint64
 	pendingAcks string
 
+	commitStamp string
+	committedAt time.Time // the latest poll that has shown a commit
+
 	refusing streak
 	idle     streak // it refuses new clients, and no other client does anything
 	slow     streak // most clients wait noticeably for a lock
@@ -97,12 +100,16 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	if c.getsOn(s, now) {
 		c.stuck = streak{}
 	}
+	if c.showsCommit(s) {
+		c.committedAt = now
+	}
 	clients, isFull := s.Clients, s.Clients.Full != ""
 	c.Clients = clients
 	c.unacknowledged = c.unacknowledged.after(s.PendingAcks != "" && s.PendingAcks == c.pendingAcks, c.polledAt)
 	c.pendingAcks = s.PendingAcks
 	c.polledAt = now
 	c.writeStamp = s.WriteStamp
+	c.commitStamp = s.CommitStamp
 	c.offset = s.Offset
 	c.slow = c.slow.after(clients.mostWait() && clients.LongestWait >= noticeableWait, now)
 	c.overdue = c.overdue.after(clients.LongestWait >= longWait, now)
@@ -141,6 +148,22 @@ func (c Congestion) hasCommitted(s Status) bool {
 		return s.WriteStamp != c.writeStamp
 	}
 	return s.Offset != c.offset
+}
+
+// showsCommit is hasCommitted without failed transactions, where the driver tells them apart.
+func (c Congestion) showsCommit(s Status) bool {
+	switch {
+	case c.polledAt.IsZero(): // there is nothing to compare with
+		return false
+	case s.CommitStamp != "":
+		return s.CommitStamp != c.commitStamp
+	}
+	return c.hasCommitted(s)
+}
+
+// CommitsGoOn reports whether one of the last two polls has shown a commit.
+func (c Congestion) CommitsGoOn() bool {
+	return !c.committedAt.IsZero() && c.polledAt.Sub(c.committedAt) < threePolls
 }
 
 // isProvedBy reports whether a sign shows that the clients of a replica get on. Its log alone does not: the

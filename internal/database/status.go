@@ -45,6 +45,9 @@ type Status struct {
 	// WriteStamp changes when clients have written on a primary. It is "" if the offset shows that,
 	// because the log of an idle server does not grow.
 	WriteStamp string
+	// CommitStamp changes with each commit while test writes fail. It is for a product whose
+	// WriteStamp changes with failed transactions, too; otherwise it is "". It is only for operators.
+	CommitStamp string
 	// Volatile reports that the server can have older data after each start.
 	Volatile bool
 	// BestEffort names the setting, such as "appendonly no", because of which the promise does not

@@ -423,6 +423,8 @@ func (h Host) unwritableProblem(alias string) problem.Problem {
 		p.Clients = problem.SomeClients
 	case fault.NoInodes.In(p.Faults): // the test needs a new file, and most commits do not
 		p.Clients = problem.SomeClients
+	case d.StillCommits: // the test needs new space, and small commits fit into existing files
+		p.Clients = problem.SomeClients
 	case fault.DiskHangs.In(p.Faults): // the writes of clients hang, too, and each keeps its connection
 		p.Explains = []problem.Code{crowded.Code}
 	}

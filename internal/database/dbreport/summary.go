@@ -100,6 +100,8 @@ type Summary struct {
 	Unwritable bool `json:"unwritable,omitempty"`
 	// NoSession reports that this is only assumed, because the test writes do not reach the server.
 	NoSession bool `json:"no_session,omitempty"`
+	// StillCommits reports that clients commit although the test writes fail.
+	StillCommits bool `json:"still_commits,omitempty"`
 	// RepairsAgain reports that a host is out because repairs have failed, and will try another one. It stays on this host.
 	RepairsAgain bool `json:"-"`
 	// ShutsOut is why clients cannot connect to a primary. It stays on this host.

@@ -63,6 +63,7 @@ func TestProbeDisk(t *testing.T) {
 	if err := s.ProbeDisk(t.Context()); err == nil || !strings.Contains(err.Error(), "No space left") {
 		t.Errorf("a full disk: %v", err)
 	}
+	expectCommitStamp(t, s)
 	if err := os.Remove(large); err != nil {
 		t.Fatal(err)
 	}
@@ -100,5 +101,33 @@ func expectWriteStamp(t *testing.T, s *Server) {
 	defer c.close()
 	if _, err := c.row(t.Context(), "CREATE TABLE public.written AS SELECT 1; SELECT 1"); err != nil || stamp() == idle {
 		t.Errorf("a write leaves the stamp at %s: %v", idle, err)
+	}
+}
+
+// expectCommitStamp fails unless a small commit on a full disk changes the stamp, and what fails there does not.
+func expectCommitStamp(t *testing.T, s *Server) {
+	t.Helper()
+	stamp := func() string {
+		status, err := s.Poll(t.Context())
+		if err != nil || status.CommitStamp == "" {
+			t.Fatalf("%+v: %v", status, err)
+		}
+		return status.CommitStamp
+	}
+	c, err := s.local.connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	idle := stamp()
+	if _, err := c.row(t.Context(), "INSERT INTO public.written VALUES (2)"); err != nil || stamp() == idle {
+		t.Errorf("a small commit leaves the stamp at %s: %v", idle, err)
+	}
+	idle = stamp()
+	if err := s.ProbeDisk(t.Context()); err == nil || stamp() != idle {
+		t.Errorf("a probe changes the stamp from %s to %s: %v", idle, stamp(), err)
+	}
+	if _, err := c.row(t.Context(), "INSERT INTO public.written SELECT generate_series(1, 10000)"); err == nil || stamp() != idle {
+		t.Errorf("a write that needs space changes the stamp from %s to %s: %v", idle, stamp(), err)
 	}
 }

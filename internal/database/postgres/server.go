@@ -243,6 +243,7 @@ func (s *Server) ProbeDisk(ctx context.Context) error {
 	if lacksID(err) { // no fault of the disk: no host could commit, and this one still serves readers
 		_, err = c.row(ctx, writeFile)
 	}
+	s.status.commits.probeFails.Store(err != nil)
 	if err != nil && strings.Contains(err.Error(), "No space left on device") && datadir.LacksOnlyInodes(s.data.Path) {
 		return fault.NoInodes.With(fault.Directory{Path: s.data.Path}).Err()
 	}

@@ -21,6 +21,7 @@ type statusReader struct {
 
 	senders senderTracker
 	writes  writeStamp
+	commits commitStamp
 }
 
 // statusQuery identifies the run of the server by its checkpointer. That process survives a
@@ -78,6 +79,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	if st.Writable {
 		st.NoWrites = exhaustedIDs(row[12])
 		st.WriteStamp = sr.writes.after(row[11], probes)
+		st.CommitStamp = sr.commits.read(ctx, c)
 		st.SyncGroup = parseStandbyNames(sr.opts.Self, st.Timeline, has["synchronous_standby_names"])
 		st.PendingAcks = pendingAcks(row[4], st.SyncGroup, has["synchronous_commit"])
 		if st.PendingAcks != "" && pendingAcks(row[4], st.SyncGroup, "on") == "" { // they have stored everything

@@ -180,3 +180,47 @@ func TestProbeWithoutSession(t *testing.T) {
 		}
 	}
 }
+
+// A test write needs new space, and a small commit may not. So the primary is down only while nothing is committed.
+func TestCommitsOnFullDisk(t *testing.T) {
+	// A letter is a second. In clients: c is a commit, and f a failed transaction. In want: d is degraded, and D down.
+	const clients, want = "cccc....ffcc..ff", "dddddDDDDDdddDDD"
+	for product, write := range map[string]func(s *database.Status, commits bool){
+		"only commits reach the log": func(s *database.Status, commits bool) {
+			if commits {
+				s.Offset++
+			}
+		},
+		"failed transactions count as writes": func(s *database.Status, commits bool) {
+			s.Offset++
+			s.WriteStamp += "w"
+			if commits {
+				s.CommitStamp += "c"
+			}
+		},
+	} {
+		n, got := primaryOf(t), ""
+		full := DiskProbed{Err: errors.New("no space left on device")}
+		n.step(full)
+		for i, client := range clients {
+			n.now = n.now.Add(time.Second)
+			status := n.Server
+			if client != '.' {
+				write(&status, client == 'c')
+			}
+			n.step(Polled{status})
+			n.step(full)
+			for _, p := range dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})}) {
+				if p.Code == "unwritable" {
+					got += map[problem.Harm]string{problem.SomeClients: "d", problem.AllClients: "D"}[p.Harm()]
+				}
+			}
+			if isDue := (i+2)*errorScore >= maxFailureScore; n.AsPrimary.Disk.WantsReplacement != isDue {
+				t.Errorf("%s: after %d probes, a takeover is wanted: %v", product, i+2, !isDue)
+			}
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", product, got, want)
+		}
+	}
+}

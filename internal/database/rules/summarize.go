@@ -130,6 +130,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	}
 	d.Unwritable = s.isUnwritable()
 	d.NoSession = d.Unwritable && s.AsPrimary.Disk.NoSession
+	d.StillCommits = d.Unwritable && s.Polls.Failures == 0 && s.Polls.Congestion.CommitsGoOn()
 	if d.Unwritable && d.Why == "" { // it is too early for a takeover
 		d.Why = s.AsPrimary.Disk.finding() + ": " + oneLine(s.AsPrimary.Disk.Fault.String())
 		d.Faults.Why = s.AsPrimary.Disk.Fault
