@@ -60,12 +60,12 @@ var (
 		Remedy: "Look at the cable, the NIC and the switch port of {host}, then at the network between them.",
 	})
 	MTU = Define[PathFault](Row{
-		Code: "mtu", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "mtu", Lingers: remeasured,
+		Code: "mtu", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "mtu",
 		Title:  "large packets between {host} and {peers} get lost, small ones arrive",
 		Remedy: "Correct the MTU of {host}, of its switch port, or of a tunnel on the way.",
 	})
 	NoTCP = Define[PathFault](Row{
-		Code: "no-tcp", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "no-tcp", Lingers: remeasured,
+		Code: "no-tcp", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "no-tcp",
 		Title: "TCP connections between {host} and {peers} fail", Reason: "{detail}",
 		Remedy: "Check that port {port}, TCP, is open in the firewalls of {host} and {peers}, and on the way.",
 	})

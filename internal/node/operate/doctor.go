@@ -218,32 +218,46 @@ func (c *Commands) measuredProblems() []problem.Problem {
 	})
 }
 
-// retestCuts forgets that no packets pass to or from a host as soon as it responds. The next
-// measurement is up to 45 s away.
-func (c *Commands) retestCuts(ctx context.Context) {
+// retestPaths forgets the faults of paths that work again. The next measurement is up to 45 s away.
+func (c *Commands) retestPaths(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	for _, p := range c.measured.Problems() {
-		if p.Code != problem.Unheard.Code && p.Code != problem.Deaf.Code && p.Code != problem.NoRoute.Code {
-			continue
-		}
 		asking.Go(func() {
-			if _, err := pingRequest.Ask(ctx, c.Peers, p.Peers[0], "."); err == nil {
+			if c.disproves(ctx, p) {
 				c.measured.Clear(p)
 			}
 		})
 	}
 }
 
-func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
-	ping := pinger(func(size int) bool {
+// disproves reports whether one test shows that a fault of a path is over. No single test does that for lost packets.
+func (c *Commands) disproves(ctx context.Context, p problem.Problem) bool {
+	switch p.Code {
+	case problem.Unheard.Code, problem.Deaf.Code, problem.NoRoute.Code:
+		return c.pinger(ctx, p.Peers[0])(1)
+	case problem.MTU.Code:
+		return c.pinger(ctx, p.Peers[0])(fullPacket)
+	case problem.NoTCP.Code:
+		_, failure := machine.Connect(ctx, c.View().Self(), c.Gossip.At(p.Peers[0]))
+		return failure == ""
+	}
+	return false
+}
+
+func (c *Commands) pinger(ctx context.Context, to netip.Addr) pinger {
+	return func(size int) bool {
 		ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 		defer cancel()
 		_, err := pingRequest.Ask(ctx, c.Peers, to, strings.Repeat(".", size))
 		return err == nil
-	})
+	}
+}
+
+func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
+	ping := c.pinger(ctx, to)
 	l := ping.measure()
 	l.To = to
 	responded := false

@@ -43,7 +43,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
 		}
 		c.reportDuplicate(ctx)
-		c.retestCuts(ctx)
+		c.retestPaths(ctx)
 		c.voters.Replace(c.voterProblems(ctx))
 		self, found := c.View().Self(), c.ownProblems()
 		if c.needsLook(found) {
