@@ -122,7 +122,7 @@ var (
 		Remedy: "Repair the file, or remove it from static. Names that this daemon has read from it stay until it stops. If it has started without the file, it has none.",
 	})
 	HostsMistakes = Define[Mistakes](Row{
-		Code: "hosts-mistakes", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
+		Code: "hosts-mistakes", Kind: KindConfiguration, Severity: Warning, Spread: Shared, MayHarm: true,
 		Title: "the hosts file {path} on {host} has mistakes", Reason: "{count} in all, the first in line {line}",
 		Remedy: "These names do not resolve. Correct the file; the daemon reads it again by itself. To see the mistakes, run there: mrkmctl configtest",
 	})
@@ -132,7 +132,7 @@ var (
 		Remedy: "Correct or remove it, then run there: systemctl reload murakumo",
 	})
 	NamesOmitted = Define[Count](Row{
-		Code: "names-omitted", Kind: KindConfiguration, Severity: Warning,
+		Code: "names-omitted", Kind: KindConfiguration, Severity: Warning, MayHarm: true,
 		Title: "{host} does not publish all its static names", Reason: "max-records has no room for the last {count}",
 		Remedy: "Raise max-records on all hosts, then run on each: systemctl reload murakumo",
 	})

@@ -58,6 +58,8 @@ type Row struct {
 	Lasts time.Duration `json:"-"`
 	// Lingers is for faults that are looked at seldom: the problem can end this long after the fault. The remedy says so, also for Lasts.
 	Lingers time.Duration `json:"-"`
+	// MayHarm is for faults of which nothing shows whether clients meet them. They change no state, and the history has "perhaps an outage".
+	MayHarm bool `json:"-"`
 	// NoticedLate is for faults that harm clients for seconds before anything shows them. Their length is a lower bound.
 	NoticedLate bool `json:"-"`
 	// EndsLate is for faults whose end shows only seconds later: with the next test, after a quiet time, or by Lasts or Lingers.

@@ -159,7 +159,7 @@ var (
 		Remedy: "It may serve old addresses after a failover. Start it, and allow NOTIFY from {host} there and in the firewall.",
 	})
 	SecondaryStale = Define[Secondary](Row{
-		Code: "secondary-stale", Kind: KindNoDNS, Severity: Warning, Spread: Shared,
+		Code: "secondary-stale", Kind: KindNoDNS, Severity: Warning, Spread: Shared, MayHarm: true,
 		Title: "the secondary DNS server {secondary} acknowledges NOTIFY from {host}, but has not fetched the zone", Reason: "{detail}",
 		Remedy: "Its clients get old addresses, or none. Its log says why. If it asks from another source address, add that one to allow-transfer " +
 			"in the file on {host}, and reload. It also needs TCP to {host}, has to pass allow-query, and must not use TSIG.",
@@ -170,7 +170,7 @@ var (
 		Remedy: "Let it copy from one host only, and make it transfer the whole zone again, such as with rndc retransfer.",
 	})
 	TransferRefused = Define[Secondary](Row{
-		Code: "transfer-refused", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
+		Code: "transfer-refused", Kind: KindConfiguration, Severity: Warning, Spread: Shared, MayHarm: true,
 		Title: "{host} refuses the zone to the secondary DNS server {secondary}", Reason: "notify has that server, but allow-transfer does not",
 		Remedy: "It serves old addresses. Add it to allow-transfer in the file, then run there: systemctl reload murakumo",
 	})
@@ -219,7 +219,7 @@ var (
 // The load balancer.
 var (
 	ListenerLacking = Define[LackedListener](Row{
-		Code: "listener-lacking", Kind: KindSettings, Severity: Warning, Spread: Shared,
+		Code: "listener-lacking", Kind: KindSettings, Severity: Warning, Spread: Shared, MayHarm: true,
 		Title: "{alias} has no {network} listener at {listen} on {host}", Reason: "{owner} has the listener {name} there",
 		Remedy: "While the virtual IP is there, its clients are refused, unless another program has that port. Add the listener to the file there, and reload.",
 	})
