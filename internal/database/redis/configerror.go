@@ -1,30 +1,15 @@
 package redis
 
 import (
-	"context"
-	"os/exec"
 	"regexp"
-	"strconv"
 	"strings"
-	"time"
-
-	"murakumo/internal/host/systemd"
 )
 
-// This file reads from the journal why the server rejects its configuration.
+// This file finds in the output of the server why it rejects its configuration.
 
-// journalTimeout is how long the journal may take. Nothing waits for it.
-const journalTimeout = 10 * time.Second
-
-// outputOf returns the last lines that the main process of a failed run has written to the journal.
-// They are more than a configReport has, so they show whether something came before one.
-func outputOf(ctx context.Context, unit systemd.Unit) string {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
-	defer cancel()
-	out, _ := exec.CommandContext(ctx, "journalctl", "--quiet", "--lines=10", "--output=cat",
-		"_SYSTEMD_INVOCATION_ID="+unit.FailedRun, "_PID="+strconv.Itoa(unit.FailedPID)).Output()
-	return string(out)
-}
+// outputLines is how many lines of the output are read. They are more than a configReport has, so
+// they show whether something came before one.
+const outputLines = 10
 
 // configReport matches the whole output of a server that rejects its configuration: a banner, the
 // number and the text of the line if one is to blame, and the reason.

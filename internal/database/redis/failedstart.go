@@ -28,14 +28,14 @@ import (
 type unitReader interface {
 	Show(ctx context.Context, names ...string) ([]systemd.Unit, error)
 	LastLine(ctx context.Context, unit systemd.Unit) string
+	LastOutput(ctx context.Context, unit systemd.Unit, lines int) string
 }
 
 // startWatch knows how the last start of the server has failed.
 type startWatch struct {
 	systemd unitReader
-	output  func(context.Context, systemd.Unit) string // see outputOf
-	reading atomic.Bool                                // the journal is read
-	faults  atomic.Pointer[problem.Faults]             // each change stores another pointer
+	reading atomic.Bool                    // the journal is read
+	faults  atomic.Pointer[problem.Faults] // each change stores another pointer
 }
 
 // lastFaults returns why the last start has failed, or nil.
@@ -72,7 +72,7 @@ func (w *startWatch) look(ctx context.Context, name string, s settings) {
 			ctx := context.WithoutCancel(ctx)
 			last := w.systemd.LastLine(ctx, unit) // this also gives the journal time to catch up
 			// Any other line can quote a password, so it only chooses among known words.
-			reason = cmp.Or(service.SystemError(last), configError(w.output(ctx, unit)))
+			reason = cmp.Or(service.SystemError(last), configError(w.systemd.LastOutput(ctx, unit, outputLines)))
 		}
 		if reason != "" {
 			failure.Hint = fmt.Sprintf(" (%s)", reason)

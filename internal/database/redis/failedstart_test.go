@@ -16,8 +16,9 @@ import (
 
 // fakeUnit is a unit whose journal responds when it gets a line.
 type fakeUnit struct {
-	unit  systemd.Unit
-	lines chan string
+	unit   systemd.Unit
+	lines  chan string
+	output string
 }
 
 func (f *fakeUnit) Show(context.Context, ...string) ([]systemd.Unit, error) {
@@ -26,11 +27,12 @@ func (f *fakeUnit) Show(context.Context, ...string) ([]systemd.Unit, error) {
 
 func (f *fakeUnit) LastLine(context.Context, systemd.Unit) string { return <-f.lines }
 
+func (f *fakeUnit) LastOutput(context.Context, systemd.Unit, int) string { return f.output }
+
 func TestFailedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeUnit{lines: make(chan string)}
-		output := ""
-		w := startWatch{systemd: f, output: func(context.Context, systemd.Unit) string { return output }}
+		w := startWatch{systemd: f}
 		look := func(unit systemd.Unit) {
 			f.unit = unit
 			w.look(t.Context(), "redis.service", settings{})
@@ -51,7 +53,7 @@ func TestFailedStart(t *testing.T) {
 		look(failed)
 		f.lines <- ">>> 'requirepass two words'"
 		want("Redis ends with an error when it starts")
-		output = "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nwrong\n"
+		f.output = "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nwrong\n"
 		look(failed)
 		f.lines <- "wrong"
 		want("Redis ends with an error when it starts (its configuration")

@@ -65,7 +65,7 @@ func newController(o database.ServerOptions) *controller {
 		config:      config,
 		server:      server,
 		port:        portWatch{configPath: o.ConfigFile},
-		unit:        &serverUnit{config: config, server: server, alias: o.Alias, log: o.Log, starts: startWatch{systemd: systemd.Client{}, output: outputOf}},
+		unit:        &serverUnit{config: config, server: server, alias: o.Alias, log: o.Log, starts: startWatch{systemd: systemd.Client{}}},
 		down:        &downServer{config: config, alias: o.Alias, log: o.Log},
 		alias:       o.Alias,
 		vips:        o.VIPs,

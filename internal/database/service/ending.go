@@ -47,7 +47,7 @@ func (t Trace) Ending(ctx context.Context) database.Ending {
 	}
 	found := t.Parse(t.Log())
 	if found.Reason == "" && hasUnit {
-		lines := firstRun(journal(ctx, t.Unit, t.Since))
+		lines := firstRun(systemd.LinesSince(ctx, t.Unit, t.Since))
 		found = mostPrecise(found, t.Parse(lines), endingInJournal(lines), endingOfUnit(state))
 	}
 	found.Product = t.Product

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -19,6 +18,9 @@ import (
 
 // maxLogRead is how much of the log of a start is read.
 const maxLogRead = 64 << 10
+
+// journalTimeout is how long the journal may take after a start: another host can take over meanwhile.
+const journalTimeout = time.Second
 
 // FailedStart is what is known about a start that has failed.
 type FailedStart struct {
@@ -49,7 +51,7 @@ func (s *LogPosition) Find(unit string, find func(log []byte) string) string {
 	if found == "" && systemd.Runs() { // the server has not begun its own log yet, or has none
 		ctx, cancel := context.WithTimeout(context.Background(), journalTimeout)
 		defer cancel()
-		found = find(journal(ctx, unit, s.at))
+		found = find(systemd.LinesSince(ctx, unit, s.at))
 	}
 	return found
 }
@@ -107,25 +109,4 @@ func readFrom(file string, begin int64) []byte {
 	begin = max(begin, info.Size()-maxLogRead)
 	text, _ := io.ReadAll(io.NewSectionReader(f, begin, maxLogRead))
 	return text
-}
-
-// journalTimeout is how long the journal may take after a start: another host can take over meanwhile.
-const journalTimeout = time.Second
-
-// journal returns the newest lines of a systemd unit since a time, none if the journal does not
-// answer before ctx is done.
-func journal(ctx context.Context, unit string, since time.Time) []byte {
-	found := make(chan []byte, 1)
-	go func() { // a program that waits for a disk does not end when it is killed
-		cmd := exec.CommandContext(ctx, "journalctl",
-			"--unit="+unit, fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000), "--lines=200", "--output=cat")
-		text, _ := cmd.Output()
-		found <- text
-	}()
-	select {
-	case text := <-found:
-		return text
-	case <-ctx.Done():
-		return nil
-	}
 }

@@ -3,8 +3,6 @@ package systemd
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -176,9 +174,6 @@ func ending(code, status string) string {
 	return "was killed by signal " + status
 }
 
-// journalTimeout is how long an error waits for the journal, whose disk may hang.
-const journalTimeout = 500 * time.Millisecond
-
 // withLastLine adds to a reason the last line that the processes of a unit have logged since a time.
 // A busy journal can lack the very last ones, so the sentence names the journal.
 func withLastLine(ctx context.Context, reason, unit string, since time.Time) string {
@@ -197,49 +192,6 @@ func loggedResult(ctx context.Context, unit string, since time.Time) string {
 	_, rest, _ := strings.Cut(line, "Failed with result '")
 	result, _, _ := strings.Cut(rest, "'")
 	return result
-}
-
-// lastLineSince is [lastLine] for the lines since a time. It returns "" after journalTimeout.
-func lastLineSince(ctx context.Context, since time.Time, filters ...string) string {
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
-	defer cancel()
-	found := make(chan string, 1)
-	go func() { // a program that waits for a disk does not end when it is killed
-		found <- lastLine(ctx, append([]string{fmt.Sprintf("--since=@%d.%06d", since.Unix(), since.Nanosecond()/1000)}, filters...)...)
-	}()
-	select {
-	case line := <-found:
-		return line
-	case <-ctx.Done():
-		return ""
-	}
-}
-
-const (
-	// journalLag is the time that the journal gets to store the last lines of a process.
-	journalLag = 200 * time.Millisecond
-	// lastLinePatience is how long the journal may take when nothing waits for it.
-	lastLinePatience = 10 * time.Second
-)
-
-// LastLine returns the last line that a unit has logged in its FailedRun, or "". It can hang with the disk of the journal.
-func (Client) LastLine(ctx context.Context, unit Unit) string {
-	ctx, cancel := context.WithTimeout(ctx, lastLinePatience)
-	defer cancel()
-	select {
-	case <-time.After(journalLag):
-		return lastLine(ctx, "_SYSTEMD_INVOCATION_ID="+unit.FailedRun)
-	case <-ctx.Done():
-		return ""
-	}
-}
-
-// lastLine returns the last line of the journal that passes some filters of journalctl, or "".
-func lastLine(ctx context.Context, filters ...string) string {
-	// Without --reverse, systemd 252 prints the first entry since a time.
-	out, _ := exec.CommandContext(ctx, "journalctl", append([]string{"--quiet", "--reverse", "--lines=1", "--output=cat"}, filters...)...).Output()
-	entry := strings.TrimSpace(string(out)) // it can have several lines
-	return printable(entry[strings.LastIndexByte(entry, '\n')+1:])
 }
 
 // maxText is how many bytes of a text of others are kept. Reasons are sent to other hosts.
