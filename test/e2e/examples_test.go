@@ -52,6 +52,9 @@ func TestExamples(t *testing.T) {
 				if name == "dnsmasq" {
 					x.withoutPortKey(t)
 				}
+				if name == "redis" {
+					x.wrongRedisLine(t)
+				}
 				if name == "mariadb" {
 					x.copiedUndisturbed(t)
 				}
@@ -191,6 +194,24 @@ func (x *example) withoutPortKey(t *testing.T) {
 		out, _ := in(x.lab.bridge, "dig", "+short", "+time=1", "nas.home.arpa", "@"+vip).CombinedOutput()
 		return contains(string(out), "10.0.0.21")
 	})
+}
+
+// wrongRedisLine restarts a replica with a mistake in a line that has a password. Only the journal
+// has the reason. The reports name the line and the reason, and not the password.
+func (x *example) wrongRedisLine(t *testing.T) {
+	const password = "hunter3"
+	replica, other := x.hosts["server-01"], x.hosts["server-02"]
+	replica.sh(t, "sed -i '3i user app on >"+password+" nonsense' /etc/redis/redis.conf; ! systemctl restart redis-server")
+	const reason = "Redis ends with an error when it starts (line 3 of its configuration: Error in user declaration …)"
+	for _, command := range []string{"mrkmctl why cache", "mrkmctl doctor"} {
+		other.wait(t, command+" names the line", func() string {
+			out := other.try(command)
+			if strings.Contains(out, password) {
+				t.Fatalf("%s prints the password:\n%s", command, out)
+			}
+			return contains(strings.Join(strings.Fields(out), " "), reason)
+		})
+	}
 }
 
 // earlyRestart lets systemd restart the killed server of server-02 so soon that even a small copy is still under way.
