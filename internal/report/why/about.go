@@ -181,15 +181,17 @@ func (p *present) health(c roster.Candidate) string {
 	e := last(p.events, func(e *Event) bool {
 		return e.Node == c.Address && e.is(journal.Healthy, journal.Unhealthy, journal.Started)
 	})
+	since := ""
+	if e != nil && e.is(journal.Unhealthy) {
+		since = " since " + p.clock(e.Time)
+	}
 	switch {
 	case c.Follows && (n.CheckError != "" || n.Missing != 0):
 		return p.choice(c)
-	case e != nil && e.is(journal.Unhealthy) && n.Missing == 0 && n.CheckError == "":
-		return "unhealthy since " + p.clock(e.Time) + ", when its check found: " + e.Entry.Error
-	case e != nil && e.is(journal.Unhealthy):
-		return with("unhealthy since "+p.clock(e.Time), cmp.Or(n.CheckError, e.Entry.Error))
 	case n.CheckError != "":
-		return "unhealthy: " + n.CheckError
+		return "unhealthy" + since + ": " + n.CheckError
+	case since != "": // the journal has only the past
+		return "unhealthy" + since + ", when its check found: " + e.Entry.Error
 	case c.Drained:
 		return "drained"
 	case n.Missing != 0:
