@@ -88,7 +88,7 @@ type Summary struct {
 
 	// Starts reports that the daemon is starting the server, without an error so far.
 	Starts bool `json:"starts,omitempty"`
-	// Down reports that the server does not run.
+	// Down reports that the server did not serve at the last poll. It can have a process.
 	Down bool `json:"down,omitempty"`
 	// Hangs reports that the server hangs, and that the daemon has not killed it. Why has the reason.
 	Hangs bool `json:"hangs,omitempty"`

@@ -60,6 +60,7 @@ func (s *step) sendPosition(request uint64, report database.PositionReport) {
 // (rule 2, stay halted).
 func (s *step) haltReplication() {
 	s.noteUndonePromotion()
+	s.Server.Presence = database.PresenceUnknown // the halt can start or kill the server
 	s.emit(HaltReplication{TaskID: s.startTask(HaltingReplication), PrimaryFault: s.Process.PrimaryFault})
 }
 

@@ -17,11 +17,15 @@ var ErrMayBeBusy = errors.New("the server does not answer")
 
 var (
 	errNoResponse    = errors.New("the server did not answer")
+	errStarting      = errors.New("the server was not available, and the daemon waits for it to accept connections")
 	errAwaitsRebuild = errors.New("an operator has ordered a copy that replaces its data")
 )
 
 // Health returns why the database does not work on this host, or nil. The lag of a replica does not
 // count: otherwise all replicas would be unhealthy together with their primary.
+//
+// No poll counts during a repair, a copy or a start. So the error names that task, and not what the
+// last poll before it has found.
 func (s State) Health() error {
 	hasOtherData := s.Data.SystemID != "" && !s.hasOurData() && !s.hasUnreadData()
 	switch {
@@ -31,9 +35,9 @@ func (s State) Health() error {
 		return s.outageError()
 	case !s.Polls.HasStatus:
 		return s.Wait.errOr("the database was not looked at yet")
-	case s.Server.RepairIncomplete && s.Task.Kind == Repairing:
+	case s.Task.Kind == Repairing:
 		return errors.New("a repair of the data is running")
-	case s.Server.RepairIncomplete && s.Task.Kind == Copying:
+	case s.Task.Kind == Copying:
 		return errors.New("a copy of the data is running")
 	case s.Server.RepairIncomplete && s.Server.Unready.Any():
 		return s.Server.NoCopy()
@@ -58,6 +62,11 @@ func (s State) hasUnreadData() bool {
 	return s.Server.Volatile && !s.Server.Up && s.Server.SystemID == ""
 }
 
+// isStarting reports whether a halt starts the server or waits for its start, without an error so far.
+func (s State) isStarting() bool {
+	return !s.Server.Up && s.Task.Kind == HaltingReplication && !s.Wait.ServerFailed
+}
+
 // outageError returns why the primary has failed.
 func (s State) outageError() error {
 	if s.Polls.Failures > 0 && !s.Server.Unready.Any() {
@@ -69,11 +78,13 @@ func (s State) outageError() error {
 // downError returns why the server counts as down.
 func (s State) downError() error {
 	switch {
+	case s.isStarting():
+		return errStarting
 	case s.Server.Loading:
 		return errors.New("the server loads a copy of the data")
 	case s.Server.Volatile && s.Server.Unready.Any():
 		return s.Server.Unready.Err()
-	case s.Wait.ServerFailed && s.Wait.Why != "":
+	case s.Wait.showsServerError():
 		return s.Wait.Err()
 	case s.Polls.Failures > 0:
 		return s.pollError()

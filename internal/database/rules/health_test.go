@@ -127,3 +127,27 @@ func TestHealthDuringRepair(t *testing.T) {
 		}
 	}
 }
+
+// No poll counts during a start or a copy, so what the last one has found is not asserted any more.
+func TestHealthDuringTask(t *testing.T) {
+	found := fault.Of(errors.New("it does not run"))
+	for name, status := range map[string]database.Status{
+		"no process":     {SystemID: "s", Presence: database.Absent},
+		"a process":      {SystemID: "s", Presence: database.Present},
+		"driver's fault": {SystemID: "s", Presence: database.Absent, Volatile: true, Unready: found},
+	} {
+		n := newNode(t)
+		n.step(n.done(TaskDone{Err: errors.New("no arbiter")}))
+		n.now = n.now.Add(time.Minute)
+		n.expect("HaltReplication", Polled{status})
+		if err := n.Health(); err != errStarting || n.Server.Presence != database.PresenceUnknown {
+			t.Errorf("%s: got %v and presence %d", name, err, n.Server.Presence)
+		}
+	}
+
+	s := State{Polls: PollState{HasStatus: true}, Server: database.Status{Empty: true, Unready: found}}
+	s.Task.Kind = Copying
+	if err := s.Health(); err == nil || err.Error() != "a copy of the data is running" {
+		t.Errorf("during a copy: got %v", err)
+	}
+}

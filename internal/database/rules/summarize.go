@@ -50,7 +50,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Missing:     s.Wait.Missing,
 		Synchronous: cfg.Synchronous,
 		Down:        !s.Server.Up,
-		Starts:      !s.Server.Up && s.Task.Kind == HaltingReplication && !s.Wait.ServerFailed,
+		Starts:      s.isStarting(),
 		Hangs:       s.hangs() && !s.Process.IdleInPause,
 		BestEffort:  s.Server.BestEffort,
 		Behind:      !s.Server.Unready.Any(),

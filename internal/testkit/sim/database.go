@@ -38,6 +38,8 @@ type ServerFaults struct {
 	Disconnected bool
 	// RefusesPromotion: each promotion fails.
 	RefusesPromotion bool
+	// StartsSlowly: the server starts, and accepts no connection of the call that waits for it.
+	StartsSlowly bool
 	// CopiesSlowly: a copy or a repair does not end.
 	CopiesSlowly bool
 	// LacksRoom: the disk has no room for a copy beside the present data.

@@ -104,6 +104,9 @@ func (d *driver) HaltReplication(ctx context.Context) (database.PositionReport, 
 		if err := d.servers.StartAsReplica(d.host); err != nil {
 			return err
 		}
+		if d.db.faults[d.host].StartsSlowly {
+			return modelserver.ErrPending
+		}
 		return d.servers.HaltReplication(d.host)
 	})
 }
