@@ -47,6 +47,16 @@ func (d *downServer) lastFaults() problem.Faults {
 	return nil
 }
 
+// faultsAfter returns lastFaults, unless the error of a later poll shows that the server has begun or
+// ceased to read its data since then.
+func (d *downServer) faultsAfter(pollErr error) problem.Faults {
+	faults, isLoading := d.lastFaults(), pollErr == errLoading
+	if readsData.In(faults) != isLoading {
+		return nil
+	}
+	return faults
+}
+
 // presence returns whether the server has a process. It searches for none, so a poll may call it.
 func (d *downServer) presence() database.Presence {
 	switch faults := d.lastFaults(); {

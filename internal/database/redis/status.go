@@ -81,7 +81,7 @@ func (c *controller) explainFailure(
 	case ctx.Err() != nil:
 		return a, err
 	case errors.Is(err, errNotListening), err == errClosed, err == errLoading:
-		a.Unready = c.down.lastFaults()
+		a.Unready = c.down.faultsAfter(err)
 		if notRunning.In(a.Unready) || noConnection.In(a.Unready) {
 			a.Unready = problem.FirstOf(c.unit.starts.lastFaults(), a.Unready)
 		}

@@ -102,6 +102,11 @@ func (s *step) applyHaltReport(report database.PositionReport) {
 	s.Data.History = report.History
 	s.Polls.backlog = backlog{}
 
+	// The server has responded, so the reason why a poll found it down is over. The next poll may
+	// count only after Follow. A server that was only assumed to be down still has its RunID.
+	if !s.Server.Up && s.Server.RunID == "" {
+		s.Server.Unready = nil
+	}
 	s.Server.History = report.History
 	s.Server.SystemID = report.SystemID
 	s.Server.RunID = report.RunID
