@@ -96,7 +96,7 @@ groups:
         expr: increase(murakumo_database_discarded_transactions_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "transactions of {{ $labels.alias }} on {{ $labels.instance }} were discarded, because the primary lacked them"
+          summary: "transactions of {{ $labels.alias }} on {{ $labels.instance }} were discarded, because the history of the primary lacked them"
           description: "With synchronous: 0, clients can miss them. Run on any node: mrkmctl why {{ $labels.alias }}"
       # Planned moves do not count, nor a power cut of all hosts.
       - alert: MurakumoFlapping

@@ -64,7 +64,7 @@ tests:
         exp_alerts:
           - exp_labels: {alias: db, instance: b, severity: warning}
             exp_annotations:
-              summary: transactions of db on b were discarded, because the primary lacked them
+              summary: transactions of db on b were discarded, because the history of the primary lacked them
               description: "With synchronous: 0, clients can miss them. Run on any node: mrkmctl why db"
       - {eval_time: 2m, alertname: MurakumoNoStandby}
       - eval_time: 7m

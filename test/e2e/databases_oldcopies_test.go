@@ -105,7 +105,7 @@ func TestOldCopies(t *testing.T) {
 	}
 }
 
-var savedTransactions = regexp.MustCompile(`deletes the old copy \S+: the transactions that the primary lacks are in (\S+)`)
+var savedTransactions = regexp.MustCompile(`deletes the old copy \S+: the transactions that the history of the primary lacks are in (\S+)`)
 
 // expectSavedRow reads the file that the answer of mrkmctl why names for a deleted old copy.
 func expectSavedRow(t *testing.T, why, row string) {

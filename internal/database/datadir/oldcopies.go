@@ -120,7 +120,7 @@ func (d *Dir) describeOldCopy(from database.Source, replaced Replaced) (oldCopy,
 	case kind == "":
 		return oldCopy{}, errors.New("an operator has replaced them, or they may have confirmed transactions")
 	case kind != database.EarlierState && !isSaved:
-		return oldCopy{}, errors.New("they have transactions that the primary lacks")
+		return oldCopy{}, errors.New("they have transactions that the history of the primary lacks")
 	}
 	old := oldCopy{SystemID: from.SystemID, Shared: from.Replaces.Shared, Removed: replaced.Removed}
 	old.AsideThen = d.AsideDirs()
@@ -204,7 +204,7 @@ func (d *Dir) logKept(old oldCopy, why error) {
 func (d *Dir) reportDeletion(old oldCopy) {
 	where := "the primary has all of its transactions"
 	if old.Removed.Path != "" {
-		where = "the transactions that the primary lacks are in " + old.Removed.Path
+		where = "the transactions that the history of the primary lacks are in " + old.Removed.Path
 	}
 	d.Log.Warn("database: an old copy is deleted", "folder", old.paths(), "reason", where)
 	if d.OnDelete != nil {

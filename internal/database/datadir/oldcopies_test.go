@@ -101,7 +101,7 @@ func TestOldCopiesAreBounded(t *testing.T) {
 			t.Fatalf("copy %d leaves %v", round, kept)
 		}
 		if round > 0 {
-			want := "deletes the old copy " + before + ": the transactions that the primary lacks are in " + saved[round-1].Path
+			want := "deletes the old copy " + before + ": the transactions that the history of the primary lacks are in " + saved[round-1].Path
 			if !slices.Equal(c.deleted[round-1:], []string{want}) {
 				t.Errorf("the journal has %q", c.deleted)
 			}

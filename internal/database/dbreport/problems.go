@@ -85,7 +85,7 @@ var (
 	// OrphanedCommits is the problem of a host that is out by rule 23, keep confirmed commits.
 	OrphanedCommits = Define[problem.AliasDetail](problem.Row{
 		Code: "keeps-confirmed", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
-		Title: "CONFIRMED transactions of {alias} are only on {host}, and not on the primary", Reason: "{detail}",
+		Title: "CONFIRMED transactions of {alias} are on {host}, and not in the history of the primary", Reason: "{detail}",
 		Remedy: "Save these transactions before you rebuild {host}.",
 	})
 )

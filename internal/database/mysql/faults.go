@@ -246,7 +246,7 @@ var (
 	})
 	errant = problem.DefineFault[errantSet](problem.FaultRow{
 		Code: "mysql-errant-transactions", Title: "somebody has written on a replica",
-		Reason: "it has transactions that {primary} lacks: {transactions}. " +
+		Reason: "it has transactions that the history of {primary} lacks: {transactions}. " +
 			"Somebody has written on this replica, or has reset the log of the primary, so it cannot begin to follow any more",
 		Remedy: "Save what you need, and {advice}",
 	})
@@ -271,8 +271,8 @@ var (
 		Reason: "it connects again in a moment",
 	})
 	diverged = problem.DefineFault[extraSet](problem.FaultRow{
-		Code: "mysql-diverged", Title: "a host needs a copy, because the primary lacks some of its transactions",
-		Reason: "it has transactions that {primary} lacks: {transactions}",
+		Code: "mysql-diverged", Title: "a host needs a copy, because the history of the primary lacks some of its transactions",
+		Reason: "it has transactions that the history of {primary} lacks: {transactions}",
 	})
 	rolledBack = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "mysql-rolled-back", Title: "a host needs a copy, because it has lost its own transactions",

@@ -146,7 +146,7 @@ func TestConfirmations(t *testing.T) {
 	one.Start()
 	if err := needs.Poll(func() error { // somebody is told of the extra transaction
 		s := one.Runner.State()
-		if !strings.Contains(s.Wait.Why, "it has transactions that "+two.Addr.String()+" lacks") {
+		if !strings.Contains(s.Wait.Why, "it has transactions that the history of "+two.Addr.String()+" lacks") {
 			return fmt.Errorf("%v: %s", s, s.Wait.Why)
 		}
 		return nil

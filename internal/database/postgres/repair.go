@@ -94,7 +94,7 @@ func (rp *repairer) repair(
 		})
 	}
 	if err != nil && !errors.Is(err, database.ErrNeedsCopy) {
-		return r, "", fmt.Errorf("remove the transactions that %v lacks: %w", from.Host, err)
+		return r, "", fmt.Errorf("remove the transactions that the history of %v lacks: %w", from.Host, err)
 	}
 	return r, rp.report(), err
 }
@@ -242,7 +242,7 @@ func (rp *repairer) rewind(ctx context.Context, from database.Source, dbname str
 	defer c.close()
 	r, err := rp.halter.stopReceiving(ctx, c)
 	if err == nil && !isInHistory(r.Position, from.History) {
-		err = errors.New("pg_rewind has ended, and this host still has transactions that the primary lacks")
+		err = errors.New("pg_rewind has ended, and this host still has transactions that the history of the primary lacks")
 	}
 	return r, err
 }

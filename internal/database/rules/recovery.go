@@ -116,12 +116,12 @@ func (s *step) repairData(from database.Source) {
 	isUntouched := !s.Server.RepairIncomplete
 	switch {
 	case isUntouched && s.wouldLoseCommits(from.History): // rule 23, keep confirmed commits
-		const why = "it has CONFIRMED transactions that the primary %s lacks, and keeps them. " +
+		const why = "it has CONFIRMED transactions that the history of the primary %s lacks, and keeps them. " +
 			"Save what you need from this host. To give them up, %s"
 		s.awaitOperator(fmt.Sprintf(why, t.Primary, s.rebuildAdvice()))
 		s.Data.HasOrphanedCommits = true
 	case isUntouched && s.mustKeepData(t):
-		s.Wait.Why = fmt.Sprintf("has transactions that %s lacks, and waits until no group counts on it", t.Primary)
+		s.Wait.Why = fmt.Sprintf("has transactions that the history of %s lacks, and waits until no group counts on it", t.Primary)
 	case s.Recovery.NeedsCopy:
 		s.claimTurn(from)
 	default:

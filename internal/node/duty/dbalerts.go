@@ -10,9 +10,10 @@ import (
 type dbAlerts struct{ *dbBase }
 
 // discarded reports that a repair has removed transactions, confirmed or not, from this host.
+// Only histories were compared: after a reset of its log, the primary still has the rows.
 func (a dbAlerts) discarded(what string) {
 	a.Log.Warn("database: transactions were discarded", "alias", a.name, "what", what)
-	a.send(what + " were discarded, because the primary lacks them")
+	a.send(what + " were discarded, because the history of the primary lacks them")
 }
 
 // possibleLoss reports that confirmed transactions may be gone.
@@ -21,9 +22,9 @@ func (a dbAlerts) possibleLoss(why string) {
 	a.send(why)
 }
 
-// orphanedCommits reports that the primary lacks confirmed transactions of this host.
+// orphanedCommits reports that the history of the primary lacks confirmed transactions of this host.
 func (a dbAlerts) orphanedCommits(why string) {
-	a.Log.Error("database: the primary lacks confirmed transactions of this host",
+	a.Log.Error("database: the history of the primary lacks confirmed transactions of this host",
 		"alias", a.name, "why", why, "problem", dbreport.OrphanedCommits.Code)
 	a.send(why)
 }

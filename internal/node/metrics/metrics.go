@@ -189,7 +189,7 @@ var (
 	paused     = metric("database_paused", "Whether this node leaves the server of a replicated database alone, after mrkmctl pause.", "alias")
 	dataLag    = metric("database_lag_seconds", "How old the data of a replica are.", "alias")
 	confirming = metric("database_confirming_replicas", "Replicas that follow the primary on this node and confirm its commits.", "alias")
-	discarded  = metric("database_discarded_transactions_total", "Transactions that were removed from this node, because the primary lacked them.", "alias")
+	discarded  = metric("database_discarded_transactions_total", "Transactions that were removed from this node, because the history of the primary lacked them.", "alias")
 
 	responses    = metric("dns_responses_total", "DNS responses sent.", "protocol", "type", "result")
 	duration     = metric("dns_response_duration_seconds", "Time from a query to its response, by where the answer comes from.", "source")

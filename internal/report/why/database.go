@@ -17,7 +17,7 @@ type Database struct {
 	// Paused is why the host leaves its server alone, such as "paused by alice: new disks", since PausedSince; "": it does not.
 	Paused      string    `json:"paused,omitempty"`
 	PausedSince time.Time `json:"paused_since,omitzero"`
-	// Discarded is how many transactions were removed from this host since its daemon started, because the primary lacked them.
+	// Discarded is how many transactions were removed from this host since its daemon started, because the history of the primary lacked them.
 	Discarded uint64 `json:"discarded"`
 }
 
