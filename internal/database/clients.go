@@ -156,7 +156,7 @@ func (c Congestion) showsCommit(s Status) bool {
 	case c.polledAt.IsZero(): // there is nothing to compare with
 		return false
 	case s.CommitStamp != "":
-		return s.CommitStamp != c.commitStamp
+		return c.commitStamp != "" && s.CommitStamp != c.commitStamp // the first one can be of an old commit
 	}
 	return c.hasCommitted(s)
 }

@@ -58,7 +58,8 @@ type Row struct {
 	Lasts time.Duration `json:"-"`
 	// Lingers is for faults that are looked at seldom: the problem can end this long after the fault. The remedy says so, also for Lasts.
 	Lingers time.Duration `json:"-"`
-	// MayHarm is for faults of which nothing shows whether clients meet them. They change no state, and the history has "perhaps an outage".
+	// MayHarm is for faults of which nothing shows whether clients meet them. They change no state.
+	// The history of their alias, or without one that of all services, has "perhaps an outage".
 	MayHarm bool `json:"-"`
 	// NoticedLate is for faults that harm clients for seconds before anything shows them. Their length is a lower bound.
 	NoticedLate bool `json:"-"`

@@ -219,7 +219,7 @@ var (
 // The load balancer.
 var (
 	ListenerLacking = Define[LackedListener](Row{
-		Code: "listener-lacking", Kind: KindSettings, Severity: Warning, Spread: Shared, MayHarm: true,
+		Code: "listener-lacking", Kind: KindSettings, Severity: Warning, Spread: Shared,
 		Title: "{alias} has no {network} listener at {listen} on {host}", Reason: "{owner} has the listener {name} there",
 		Remedy: "While the virtual IP is there, its clients are refused, unless another program has that port. Add the listener to the file there, and reload.",
 	})

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -184,7 +185,7 @@ func TestProbeWithoutSession(t *testing.T) {
 // A test write needs new space, and a small commit may not. So the primary is down only while nothing is committed.
 func TestCommitsOnFullDisk(t *testing.T) {
 	// A letter is a second. In clients: c is a commit, and f a failed transaction. In want: d is degraded, and D down.
-	const clients, want = "cccc....ffcc..ff", "dddddDDDDDdddDDD"
+	const clients, want = ".cccc....ffcc..ff", "DdddddDDDDDdddDDD"
 	for product, write := range map[string]func(s *database.Status, commits bool){
 		"only commits reach the log": func(s *database.Status, commits bool) {
 			if commits {
@@ -205,6 +206,9 @@ func TestCommitsOnFullDisk(t *testing.T) {
 		for i, client := range clients {
 			n.now = n.now.Add(time.Second)
 			status := n.Server
+			if product == "failed transactions count as writes" {
+				status.CommitStamp = cmp.Or(status.CommitStamp, "an old commit")
+			}
 			if client != '.' {
 				write(&status, client == 'c')
 			}

@@ -37,7 +37,7 @@ func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, i
 	stopped := s.Select(func(c roster.Candidate) bool { return isStopNear(outage.Since, c) })
 	stoppedAtOnce := slices.ContainsFunc(stopped, func(c roster.Candidate) bool { return !x.isDuring(outage, c.Since) })
 	clues := []*fault{faults.failures().on(x.servedUntil(outage))}
-	if !stoppedAtOnce && !outage.OrEarlier {
+	if !stoppedAtOnce && (!outage.OrEarlier || len(stopped) > 0) { // an older outage has an older cause, which is no later stop
 		clues = append(clues, faults.checkFailedAt(outage.Since))
 	}
 	if !slices.ContainsFunc(active, isLate) {

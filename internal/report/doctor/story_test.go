@@ -31,7 +31,7 @@ import (
 //	refuses HOST …                its machine refuses connections to the gossip port
 //	untold HOST …                 it was not asked
 //	own HOST                      it looks
-//	raise HOST CODE key=value…    a problem; peer is a name
+//	raise HOST CODE key=value…    a problem; peer is a name, since a time of day
 //	facts HOST JSON               more facts, or all that an earlier release sends
 func TestStories(t *testing.T) {
 	time.Local = time.UTC
@@ -154,6 +154,10 @@ func (s *story) raise(h *Host, code problem.Code, line string) {
 			p.Alias = value
 		case "peer":
 			p.Peers = append(p.Peers, s.host(value).Address)
+		case "since":
+			if p.Since, err = time.Parse(time.DateTime, "2026-03-01 "+value); err != nil {
+				s.t.Fatalf("%s: %v", line, err)
+			}
 		case "at":
 			p.Host = s.host(value).Address
 		default:

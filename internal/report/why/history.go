@@ -152,7 +152,9 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	for _, trouble := range troubles {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
 		if !trouble.told && !t.isRecorded(trouble) && !ofOther && slices.ContainsFunc(trouble.hosts, has) {
-			all = append(all, troubleIncident(trouble, stories))
+			in := troubleIncident(trouble, stories)
+			in.Unsure = in.Unsure || trouble.MayHarm && (p.Alias == "" || trouble.Alias == p.Alias)
+			all = append(all, in)
 		}
 	}
 	sortIncidents(all)

@@ -193,7 +193,7 @@ func troubleIncident(p *trouble, stories []*story) *Incident {
 	isUntested := p.Severity == problem.Unknown && p.Alias != "" && slices.ContainsFunc(p.hosts, serves)
 	wasCutOff := func(host netip.Addr) bool { return serves(host) && stories[0].cuts(host, p.span) != nil }
 	isMute := p.Spread == problem.Path && slices.ContainsFunc(p.hosts, wasCutOff)
-	in.Unsure = isUntested || isMute || p.MayHarm || p.Severity >= problem.Warning && slices.ContainsFunc(p.Peers, serves)
+	in.Unsure = isUntested || isMute || p.Severity >= problem.Warning && slices.ContainsFunc(p.Peers, serves)
 	return in
 }
 
