@@ -254,29 +254,35 @@ func (l *loader) checkListeners(c *Config) {
 	for i := range c.Proxies {
 		l.checkOwnBackends(c, &c.Proxies[i])
 	}
+	l.checkCircles(c)
+}
+
+// knownBackends returns the backends of a listener whose addresses are in the file.
+func (c *Config) knownBackends(p *Proxy) (all []netip.AddrPort) {
+	for _, b := range p.Backends {
+		if a, err := netip.ParseAddr(b.Host); err == nil {
+			all = append(all, netip.AddrPortFrom(a, b.Port))
+		}
+	}
+	if p.To.Name != "" && (p.To.Name == c.Host.Name || c.HasAlias(p.To.Name)) {
+		for _, a := range c.Host.Addrs {
+			all = append(all, netip.AddrPortFrom(a, p.To.Port))
+		}
+	}
+	return all
 }
 
 // checkOwnBackends warns of a listener that has the port of a backend on this host. The file does
 // not show whether that service runs here, or at which addresses it listens.
 func (l *loader) checkOwnBackends(c *Config, p *Proxy) {
-	key, own := "backends", []netip.AddrPort(nil)
-	for _, b := range p.Backends {
-		if a, err := netip.ParseAddr(b.Host); err == nil && (a.IsLoopback() || slices.Contains(c.Host.Addrs, a)) {
-			own = append(own, netip.AddrPortFrom(a, b.Port))
-		}
-	}
-	if p.To.Name != "" && (p.To.Name == c.Host.Name || c.HasAlias(p.To.Name)) {
-		key = "to"
-		for _, a := range c.Host.Addrs {
-			own = append(own, netip.AddrPortFrom(a, p.To.Port))
-		}
-	}
-	own = slices.DeleteFunc(own, func(b netip.AddrPort) bool { return b.Port() != p.Listen.Port() })
+	own := slices.DeleteFunc(c.knownBackends(p), func(b netip.AddrPort) bool {
+		isOwn := b.Addr().IsLoopback() || slices.Contains(c.Host.Addrs, b.Addr())
+		return !isOwn || b.Port() != p.Listen.Port()
+	})
 	if len(own) == 0 {
 		return
 	}
-	v := l.given["proxy"]
-	at, path := v.Get(p.Name).Get(key).Place, tree.Join(tree.Join(v.Key, p.Name), key)
+	at, path := l.placeOfBackends(p)
 	const remedy = "use another port for the service or for the listener"
 	self := slices.IndexFunc(own, func(b netip.AddrPort) bool {
 		return ReachesListener(b, p.Listen, func(netip.Addr) bool { return true })

@@ -107,3 +107,25 @@ func TestListenerInFrontOfACheck(t *testing.T) {
 		}
 	}
 }
+
+func TestListenersInACircle(t *testing.T) {
+	const circle = "the listeners forward to each other in a circle: "
+	for listeners, want := range map[string]string{
+		"a: {listen: '10.0.0.100:80', backends: '127.0.0.1:81'}, b: {listen: '127.0.0.1:81', backends: '10.0.0.100:80'}": "proxy.a.backends: " + circle + "a, b, a",
+		"a: {listen: '0.0.0.0:80', to: 'web:81'}, b: {listen: '0.0.0.0:81', backends: '10.0.0.2:80, 10.0.0.100:80'}":     "proxy.a.to: " + circle + "a, b, a",
+		"in: {listen: '127.0.0.1:1', backends: '127.0.0.1:2'}, a: {listen: '127.0.0.1:2', backends: '127.0.0.1:3'}, " +
+			"b: {listen: '127.0.0.1:3', backends: '127.0.0.1:4'}, c: {listen: '127.0.0.1:4', backends: '127.0.0.1:2'}": circle + "a, b, c, a",
+		"a: {listen: '0.0.0.0:80', backends: '127.0.0.1:81'}, b: {listen: '127.0.0.1:81', backends: '10.0.0.2:80'}":               "",
+		"a: {listen: '0.0.0.0:80', backends: '127.0.0.1:81'}, b: {listen: '127.0.0.1:81', backends: '10.0.0.1:80', network: udp}": "",
+	} {
+		const head = "auth-key: 0123456789abcdef\nhost: 10.0.0.1, web-01\nalias: [web, {name: lb, vip: 10.0.0.100/24}]\n"
+		c, err := Parse("f.yml", []byte(head+"proxy: {"+listeners+"}\n"), Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := strings.Join(c.Warnings, "\n") // others depend on the addresses of this machine
+		if strings.Count(got, circle) != min(len(want), 1) || !strings.Contains(got, want) {
+			t.Errorf("%s: got the warnings %q, want %q", listeners, got, want)
+		}
+	}
+}

@@ -80,3 +80,23 @@ func TestSkipsVirtualIP(t *testing.T) {
 	broken.Store(false)
 	h.eventually("used again", func() bool { return status() == "up" })
 }
+
+// The connections of a circle stay after a correction of the file. The manual names the key that ends them.
+func TestCutEndsACircle(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t, native)
+	front, inner := h.listener(), h.listener()
+	front.Name, inner.Name = "front", "inner"
+	front.MaxConns, inner.MaxConns = 20, 20
+	front.Backends = []config.ProxyBackend{backend(net.TCPAddrFromAddrPort(inner.Listen))}
+	inner.Backends = []config.ProxyBackend{backend(net.TCPAddrFromAddrPort(front.Listen))}
+	h.applyAll(front, inner)
+	h.dial(front)
+	h.eventually("full", func() bool { return h.proxy.Stats()[0].Open == 20 })
+	inner.Backends, inner.Cut = []config.ProxyBackend{backend(says(t, "a"))}, true
+	h.applyAll(front, inner)
+	h.eventually("room", func() bool { return h.proxy.Stats()[0].Open < 20 })
+	if got := h.ask(front); got != "a" {
+		t.Errorf("the client got %q", got)
+	}
+}
