@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -34,7 +35,8 @@ func (t *timeline) localHarms(alias string) (all []*record) {
 
 // harmIncidents returns one incident for the harms with one cause that began together, or kept returning.
 // A harm of one subject that goes on without a pause stays one incident, whatever its cause and its host become.
-// Several subjects have one length, so a cause that may harm only some of them begins another incident.
+// Several subjects have one length, so a cause that may harm only some of them begins another incident,
+// and subjects that recover at another time have their own.
 func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*Incident) {
 	slices.SortStableFunc(harms, func(a, b *record) int { return a.from.Compare(b.from) })
 	var groups []*harmGroup
@@ -44,13 +46,15 @@ func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*I
 			g = last(groups, func(g *harmGroup) bool { return r.belongsTo(g) && !t.leavesOut(g.span, r.span) })
 		}
 		if g == nil {
-			g = &harmGroup{span: r.span, first: r, latest: map[availability.Subject]*record{}, continued: map[*record]*record{}}
+			g = newHarmGroup(r)
 			groups = append(groups, g)
 		}
 		g.add(r)
 	}
 	for _, g := range groups {
-		all = append(all, t.harmIncident(g, troubles))
+		for _, part := range g.byEnds() {
+			all = append(all, t.harmIncident(part, troubles))
+		}
 	}
 	return all
 }
@@ -63,6 +67,29 @@ type harmGroup struct {
 	latest  map[availability.Subject]*record
 	// continued has for a record the one that it continues.
 	continued map[*record]*record
+}
+
+// newHarmGroup returns a group to which its first record has yet to be added.
+func newHarmGroup(first *record) *harmGroup {
+	return &harmGroup{span: first.span, first: first, latest: map[availability.Subject]*record{}, continued: map[*record]*record{}}
+}
+
+// byEnds divides a group into those whose subjects have recovered together, or have not recovered.
+func (g *harmGroup) byEnds() (parts []*harmGroup) {
+	partOf := map[availability.Subject]*harmGroup{}
+	for _, r := range g.records {
+		endsAlike := func(part *harmGroup) bool {
+			return g.latest[part.first.subject].to.Sub(g.latest[r.subject].to).Abs() < atOnce
+		}
+		part := cmp.Or(partOf[r.subject], last(parts, endsAlike))
+		if part == nil {
+			part = newHarmGroup(r)
+			parts = append(parts, part)
+		}
+		partOf[r.subject] = part
+		part.add(r)
+	}
+	return parts
 }
 
 func (g *harmGroup) add(r *record) {
