@@ -75,7 +75,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 		shown := slices.MinFunc(failing, bySince)
 		all = append(all, ofSome.With(c.arguments(shown, failing)).Because(c.faults(shown)))
 	case c.ListenerDown && !slices.ContainsFunc(counting, Test.succeeds):
-		all = append(all, problem.TestedListenerDown.With(c.arguments(Test{}, nil)))
+		all = append(all, c.listenerDown(failing))
 	case hasFailed && !slices.ContainsFunc(counting, Test.succeeds):
 		all = append(all, c.stillUnreached())
 	}
@@ -114,6 +114,15 @@ func (c ClientCheck) Contradiction(stands bool) []problem.Problem {
 		return nil
 	}
 	return []problem.Problem{problem.ReachedAnyway.With(c.arguments(Test{}, counting))}
+}
+
+// listenerDown returns TestedListenerDown. It dates from the start of the failed tests: a test that hangs fails only at its timeout.
+func (c ClientCheck) listenerDown(failing []Test) problem.Problem {
+	var since time.Time
+	if len(failing) > 0 {
+		since = slices.MaxFunc(failing, bySince).Since
+	}
+	return problem.TestedListenerDown.With(c.arguments(Test{Since: since}, nil))
 }
 
 func (c ClientCheck) stillUnreached() problem.Problem {

@@ -215,3 +215,20 @@ func TestUnboundPortIsTheCause(t *testing.T) {
 		}
 	}
 }
+
+// A tester repeats its last success while a test hangs. The outage began with that test, not with its timeout.
+func TestOutageOfListenerDatesFromHangingTests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newActiveHost(t, true, verdict{})
+		h.pass(time.Minute, succeeds, succeeds)
+		h.listenerDown = true
+		h.pass(3*time.Second, succeeds, succeeds)
+		first := result{Failures: 1, FailingFor: 3 * time.Second, Error: "timed out"}
+		second := result{Failures: 1, FailingFor: 2500 * time.Millisecond, Error: "timed out"}
+		h.pass(pollInterval, first, second)
+		h.want(availability.Down, problem.TestedListenerDown.Code)
+		if got := h.verdict().For; got != second.FailingFor {
+			t.Errorf("down for %v, want %v", got, second.FailingFor)
+		}
+	})
+}

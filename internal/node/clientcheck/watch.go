@@ -165,7 +165,8 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 		return w.problems[i].Since
 	}
 	replaces := slices.ContainsFunc(w.problems, func(known problem.Problem) bool { return known.Code != problem.FailsAtTimes.Code })
-	if isUntested(p) || replaces && p.Since.Before(w.judged) {
+	isUndated := isUntested(p) && p.Since.IsZero()
+	if isUndated || replaces && p.Since.Before(w.judged) {
 		return w.judged
 	}
 	return p.Since
@@ -184,7 +185,7 @@ func (w *watch) verdict(now time.Time) verdict {
 	return verdict{}
 }
 
-// isUntested reports whether a problem rests on no present test.
+// isUntested reports whether a problem needs no present test.
 func isUntested(p problem.Problem) bool {
 	return p.Code == problem.StillUnreached.Code || p.Code == problem.TestedListenerDown.Code
 }
