@@ -296,26 +296,27 @@ func listeners(all []control.ListenerStatus) sheet {
 }
 
 // backends counts those of a listener on this host. It says so if the problem in the row can be that of another host.
+// Beside a host where the listener is down, the count would prove nothing: a standby may never have tried them.
 func backends(l control.ListenerStatus) string {
-	text := fmt.Sprintf("%d of %d up", l.Up, l.Backends)
-	switch {
-	case l.Availability == availability.Down && l.Up > 0:
-		text += ", but the listener is down on this host"
-	case l.Level == doctor.LevelOK || l.Elsewhere == nil:
-		return text
-	default:
-		text += " on this host"
-	}
 	hosts := map[availability.State][]string{}
 	for _, other := range l.Elsewhere {
 		hosts[other.Availability] = append(hosts[other.Availability], other.Host)
 	}
+	var parts []string
+	switch count := fmt.Sprintf("%d of %d up", l.Up, l.Backends); {
+	case l.Availability == availability.Down && l.Up > 0:
+		parts = append(parts, count+", but the listener is down on this host")
+	case l.Level == doctor.LevelOK || l.Elsewhere == nil:
+		return count
+	case l.Up == 0 || hosts[availability.Down] == nil:
+		parts = append(parts, count+" on this host")
+	}
 	for _, state := range []availability.State{availability.Down, availability.Degraded} {
 		if hosts[state] != nil {
-			text += fmt.Sprintf("; %v on %s", state, some(hosts[state]))
+			parts = append(parts, fmt.Sprintf("%v on %s", state, some(hosts[state])))
 		}
 	}
-	return text
+	return strings.Join(parts, "; ")
 }
 
 func (v view) hosts(all []control.HostStatus) sheet {

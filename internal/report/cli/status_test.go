@@ -72,8 +72,9 @@ func TestBackendsOfThisHost(t *testing.T) {
 		"1 of 2 up on this host": {Level: doctor.LevelInfo, Up: 1, Elsewhere: on(availability.Up)},
 		"2 of 2 up, but the listener is down on this host":               {Level: doctor.LevelCritical, Up: 2, Availability: availability.Down},
 		"2 of 2 up, but the listener is down on this host; down on srv1": {Level: doctor.LevelCritical, Up: 2, Availability: availability.Down, Elsewhere: on(availability.Down)},
-		"2 of 2 up":                            {Level: doctor.LevelOK, Up: 2, Elsewhere: on(availability.Up)},
-		"2 of 2 up on this host; down on srv1": {Level: doctor.LevelCritical, Up: 2, Elsewhere: on(availability.Down)},
+		"2 of 2 up": {Level: doctor.LevelOK, Up: 2, Elsewhere: on(availability.Up)},
+		"2 of 2 up on this host; degraded on srv1": {Level: doctor.LevelCritical, Up: 2, Elsewhere: on(availability.Degraded)},
+		"down on srv1": {Level: doctor.LevelCritical, Up: 2, Elsewhere: on(availability.Down)},
 	} {
 		if l.Backends = 2; backends(l) != want {
 			t.Errorf("got %q, want %q", backends(l), want)
