@@ -35,7 +35,7 @@ func TestClientCheck(t *testing.T) {
 	}
 	two.says(t, "server-02 cannot reach web", "why", "web")
 	run(t, "ip", "-n", three.ns, "route", "del", "local", vip, "dev", "lo")
-	two.says(t, "other hosts cannot reach web on server-01: … timed out", "why", "web")
+	two.says(t, "the client-check of web fails at server-01: … timed out", "why", "web")
 
 	firewall("flush ruleset")
 	opened := time.Now()
@@ -66,7 +66,7 @@ func TestClientCheckOfStolenAddress(t *testing.T) {
 	for _, h := range all[1:] {
 		run(t, "ip", "-n", h.ns, "neigh", "replace", vip, "lladdr", mac, "dev", "eth0", "nud", "permanent")
 	}
-	all[1].says(t, "other hosts cannot reach web on server-01: … connection refused", "why", "web")
+	all[1].says(t, "the client-check of web fails at server-01: … connection refused", "why", "web")
 
 	run(t, "ip", "-n", thief, "addr", "flush", "dev", "eth0")
 	for _, h := range all[1:] {

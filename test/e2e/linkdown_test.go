@@ -31,7 +31,7 @@ func TestLinkDown(t *testing.T) {
 	one.waitLog(t, before, `"the network link of this host is down; it does not become active for any alias until the link is back" keeps=web`, settle)
 	for question, want := range map[string]string{
 		"--doctor":  "server-01: the network link of eth0 is down",
-		"--why=web": "\nNO CLIENT REACHES IT THERE: the network link of eth0 is down.\n",
+		"--why=web": "\nA VIRTUAL IP IS CUT OFF THERE: the network link of eth0 is down.\n",
 	} {
 		if answer := one.says(t, want, question); strings.Contains(answer, "firewall") {
 			t.Errorf("mrkmctl %s suspects a firewall:\n%s", question, answer)

@@ -46,7 +46,7 @@ func TestPostgresLocked(t *testing.T) {
 
 	remedy := fmt.Sprintf("SELECT pg_terminate_backend(%d)", migration.PID())
 	wait(t, "the verdict names the migration", 8*time.Second, func() string {
-		return contains(onlooker.mrkmctl(t, "status"), "a lock blocks the clients of db on server-01") +
+		return contains(onlooker.mrkmctl(t, "status"), "a lock blocks clients of db on server-01") +
 			contains(onlooker.mrkmctl(t, "doctor"), remedy)
 	})
 	noticed := time.Now()

@@ -52,7 +52,7 @@ func (d *databases) pause(t *testing.T) {
 	wait(t, "a daemon that stops gives up the address", settle, address(nil))
 	one.startDaemon(t)
 	wait(t, "the address returns", 30*time.Second, address(one))
-	says(two, "--why db", "the server does not run", "no commit is confirmed: 0 of 1")
+	says(two, "--why db", "the server does not run", "0 of 1 necessary replicas confirm")
 	if primary.postmaster() != pid || replica.postmaster() != 0 {
 		t.Fatalf("the primary is process %d after %d, and the stopped replica is process %d", primary.postmaster(), pid, replica.postmaster())
 	}

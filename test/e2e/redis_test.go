@@ -101,7 +101,7 @@ func TestRedis(t *testing.T) {
 	redisCLI(t, all[0], "CONFIG", "SET", "bind", "127.0.0.1 "+all[0].addr)
 	wait(t, "a primary that lets no client in is down", 20*time.Second, func() string {
 		text := all[1].mrkmctl(t, "--why", "cache")
-		return contains(text, "cache is DOWN") + contains(text, "clients cannot connect to the database of cache")
+		return contains(text, "cache is DOWN") + contains(text, "does not listen at an address of the service")
 	})
 	redisCLI(t, all[0], "CONFIG", "SET", "bind", "0.0.0.0")
 	replicas()

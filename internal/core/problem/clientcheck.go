@@ -7,26 +7,26 @@ import (
 
 // This file has what the key client-check finds. The active host has these problems. None has an
 // effect: the fault can be that of a tester, or of a network that all hosts share.
+// No text names an address. A check can test any virtual IP of its service, and only its error says which one failed.
 
-const readProgram = "If the program reports an error of the service, correct that. If it could not connect, look whether the service hangs or does not listen at {address}, "
+const readProgram = "If the program reports an error of the service, correct that. If it could not connect, look whether the service hangs or does not listen at the tested address, "
 
 var (
 	Unreached = Define[Tests](Row{
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
-		Title: "other hosts cannot reach {alias} on {host}", Reason: "{detail}",
-		Remedy: "Look whether the service hangs or does not listen at {address}, at the firewall of {host}, at the route there, and for another machine with that address. " +
+		Title: "the client-check of {alias} fails at {host}", Reason: "{detail}",
+		Remedy: "Look whether the service hangs or does not listen at the tested address, at the firewall of {host}, at the route there, and for another machine with that address. " +
 			"A client-check causes no failover.",
 		TryMove: true,
 	})
 	PartlyUnreached = Define[Tests](Row{
 		Code: "partly-unreached", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title: "{peers} cannot reach {alias}", Reason: "{detail}",
-		Remedy: "Try {address} from a client. If that fails too, look whether the service hangs or does not listen there, at the firewall of {host}, and for another machine with that address. " +
+		Remedy: "Try the tested address from a client. If that fails too, look whether the service hangs or does not listen there, at the firewall of {host}, and for another machine with that address. " +
 			"Otherwise look for a rule on {host} against {peers}, and at their firewalls and routes.",
 		TryMove: true,
 	})
 	ProgramFails = Unreached.If("the client-check is a program", Row{
-		Title:   "the client-check of {alias} fails at {host}",
 		Remedy:  readProgram + "at the firewall of {host}, and for another machine with that address. A client-check causes no failover.",
 		TryMove: true,
 	})
@@ -39,7 +39,7 @@ var (
 	FailsAtTimes = Define[Tests](Row{
 		Code: "fails-at-times", Kind: KindService, Severity: Warning, MayHarm: true,
 		Title: "the client-check of {alias} fails now and then, and so may clients", Reason: "{detail}",
-		Remedy: "Look for that error in the log of the service on {host}, or on the host before it if the service has just moved. Look also at its load, and for packet loss on the way to {address}. " +
+		Remedy: "Look for that error in the log of the service on {host}, or on the host before it if the service has just moved. Look also at its load, and for packet loss on the way to the tested address. " +
 			"This warning ends at most 30 s after the last failure.",
 	})
 	// StillUnreached has the harm of the problem before it.
@@ -58,27 +58,27 @@ var (
 	NotifyFailed = Define[AliasDetail](Row{
 		Code: "notify-failed", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
 		OtherSeverity: "critical if all testers fail",
-		Title:         "clients of {alias} fail at {host}, where its on-activate has failed", Reason: "{detail}",
-		Remedy:  "With this hook-style, it is not tried again. If that is why clients fail, repair it, then run there: mrkmctl run-hook {alias}.",
+		Title:         "the client-check of {alias} fails at {host}, where its on-activate has failed", Reason: "{detail}",
+		Remedy:  "With this hook-style, it is not tried again. If that is why the check fails, repair it, then run there: mrkmctl run-hook {alias}.",
 		TryMove: true,
 	})
 	// ReachedAnyway makes the active host publish that it serves. The two checks can differ in depth, so some requests may fail.
 	ReachedAnyway = Define[Tests](Row{
 		Code: "reached-anyway", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title:  "the check of {alias} fails on {host}, but its client-check succeeds",
-		Reason: "{peers} can reach {address}",
+		Reason: "it was run on {peers}",
 		Remedy: "Find out which of the two checks is right, and correct the service or the other check. To test it there: mrkmctl check {alias}",
 	})
 	NeverReached = Define[Tests](Row{
 		Code: "never-reached", Kind: KindConfiguration, Severity: Info,
 		Title: "the client-check of {alias} has never succeeded", Reason: "{detail}",
-		Remedy: "Let the service listen at {address} and accept {peers}, or correct client-check in the file there. " +
+		Remedy: "Let the service listen at the tested address and accept {peers}, or correct client-check in the file there. " +
 			"Until it succeeds once, its failures are no outage.",
 	})
 	NoTester = Define[Tests](Row{
 		Code: "no-tester", Kind: KindConfiguration, Severity: Info, After: time.Minute,
 		Title: "no host runs the client-check of {alias}", Reason: "{detail}",
-		Remedy: "A tester needs client-check in its own file, what that reads, such as a certificate, and an interface and a route for {address}. It must not have {address} itself, as on lo. " +
+		Remedy: "A tester needs client-check in its own file, what that reads, such as a certificate, and an interface and a route for the virtual IPs. It must not have any of them itself, as on lo. " +
 			"Correct that on {peers}, or remove the key on {host}.",
 	})
 )
@@ -120,7 +120,7 @@ type DatabasePorts struct {
 	Port   uint16
 }
 
-// Tests are the client checks of an alias at its virtual IP. Peers have that result, or do not test.
+// Tests are the client checks of an alias. Address is its first virtual IP. Peers have that result, or do not test.
 type Tests struct {
 	Alias, Detail string
 	Address       netip.Addr

@@ -32,7 +32,7 @@ var (
 var ShutOut = Define[AliasDetail](Row{
 	Code: "clients-shut-out", Kind: KindDatabase, Severity: Critical, Clients: AllClients,
 	Explains: []Code{"database-mistake"}, // package dbreport has that row
-	Title:    "clients cannot connect to the database of {alias} on {host}", Reason: "{detail}",
+	Title:    "the database of {alias} on {host} does not listen at an address of the service", Reason: "{detail}",
 	Remedy: "Correct the settings of the server there, and restart it.",
 })
 

@@ -25,14 +25,14 @@ var (
 	refusesLogins = Define[problem.AliasDetail](problem.Row{
 		Code: "refuses-logins", Severity: problem.Critical, Clients: problem.AllClients, NoticedLate: true,
 		Explains: []problem.Code{unexamined.Code},
-		Title:    "the database of {alias} on {host} refuses each new session", Reason: "{detail}",
+		Title:    "the database of {alias} on {host} refuses new sessions of the daemon", Reason: "{detail}",
 		Remedy: "Open sessions may still work. " + problem.SeeServerLog + "The daemon starts a failover only if its test writes fail, too. " +
 			"Repair the server, or restart it.",
 		TryMove: true,
 	})
 	locked = Define[problem.AliasDetail](problem.Row{
 		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true, NoticedLate: true,
-		Title: "a lock blocks the clients of {alias} on {host}", Reason: "{detail}",
+		Title: "a lock blocks clients of {alias} on {host}", Reason: "{detail}",
 		Remedy: findHolder,
 	})
 	lockWaits = Define[problem.AliasDetail](problem.Row{

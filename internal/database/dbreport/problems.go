@@ -94,7 +94,7 @@ var (
 var (
 	blocked = Define[problem.AliasDetail](problem.Row{
 		Code: "blocked", Severity: problem.Critical, Clients: problem.AllClients, After: 2 * time.Second, // replicas take a moment to follow a new primary
-		Title: "clients of {alias} cannot write on {host}", Reason: "{detail}",
+		Title: "the primary of {alias} on {host} is not ready to confirm commits", Reason: "{detail}",
 		Remedy: "Commits go on when enough replicas follow: start or repair those that do not recover by themselves. To see what each host does: mrkmctl why {alias}",
 	})
 	sendsNothing = Define[problem.AliasDetail](problem.Row{
@@ -104,7 +104,7 @@ var (
 	})
 	unconfirmed = Define[problem.OfAlias](problem.Row{
 		Code: "primary-starts", Severity: problem.Critical, Clients: problem.AllClients,
-		Title: "clients of {alias} cannot write on {host} yet", Reason: "its server becomes the primary again, and has confirmed no commit so far",
+		Title: "the server of {alias} on {host} has confirmed no commit yet", Reason: "it becomes the primary again",
 		Remedy: "If this lasts, start or repair the replicas: a commit may need one. To see what each host does: mrkmctl why {alias}",
 	})
 	// The clients of a server that is only slow, or refuses only the daemon, may be served.

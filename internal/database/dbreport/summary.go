@@ -185,7 +185,7 @@ func (d Summary) Waits() string {
 	case d.isAlone():
 		return "no replica confirms commits, so no other host takes over by itself"
 	case d.Blocked():
-		return fmt.Sprintf("no commit is confirmed: %d of %d necessary replicas confirm", len(d.Confirming), d.Acks)
+		return fmt.Sprintf("%d of %d necessary replicas confirm commits", len(d.Confirming), d.Acks)
 	case d.ReliesOnOutsiders():
 		return fmt.Sprintf("replicas that no takeover asks confirm commits: %d of %d necessary replicas confirm", len(d.Confirming), d.Acks)
 	case d.isLax():

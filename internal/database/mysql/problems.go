@@ -36,7 +36,7 @@ var (
 	})
 	tablesLocked = dbreport.Define[lockHolder](problem.Row{
 		Code: "mysql-locked", Severity: problem.Critical, Clients: problem.AllClients, Explains: dbreport.LockCodes,
-		Title:  "no client can write to the database of {alias} on {host}",
+		Title:  "a lock blocks writes to the database of {alias} on {host}",
 		Reason: "connection {connection} of the user {user} on {client} has locked all tables",
 		Remedy: "It may be a backup that still runs. If it was forgotten, run there as an administrator: KILL {connection}",
 	})

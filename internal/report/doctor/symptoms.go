@@ -14,7 +14,7 @@ import (
 
 // This file sends the reader from a client check that fails to a known fault at the address that it tests.
 
-const repairFirst = "First repair what fails clients at this address: "
+const repairFirst = "First repair what fails at a virtual IP of this service: "
 
 // referClientChecks makes such a fault a cause of the state of the service, and leaves all advice to it.
 // The finding of the check stays: its port is not known, so it can have another cause, too.

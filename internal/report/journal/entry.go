@@ -54,7 +54,7 @@ const (
 
 	// What a node records so that a story needs no guess.
 	Waited      Event = "waited"       // no node served the alias, and this one waited for Cause, for Seconds until now
-	Unreachable Event = "unreachable"  // this node is active, and no client reaches it; Error has the reason
+	Unreachable Event = "unreachable"  // this node is active, and a virtual IP is cut off; Error has the reason
 	Reachable   Event = "reachable"    // that is over
 	Stalled     Event = "stalled"      // this node is active, and its daemon stood still for Seconds until now
 	Declined    Event = "declined"     // this node is active, and the cloud has failed to move the address here; Error has why

@@ -139,7 +139,7 @@ func (p *present) role(c roster.Candidate) string {
 	case c.Role == roster.Active && c.Form == roster.Each:
 		return p.share(c)
 	case c.Role == roster.Active && n.Unreachable != "":
-		return "active, but no client reaches it: " + n.Unreachable
+		return "active, but a virtual IP is cut off: " + n.Unreachable
 	case c.Role == roster.Active && !p.works(c):
 		return "active, but " + p.health(c)
 	case c.Role == roster.Active:

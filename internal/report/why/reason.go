@@ -37,8 +37,6 @@ type Reason struct {
 	errors checkErrors
 	manner string // of that problem
 	again  string // whether it can happen again
-	// beginsEarly reports that clients may have been served for some seconds after Time.
-	beginsEarly bool
 	// until is the end of the lapse in which it kept a host from serving. It is zero for what only began an outage.
 	until time.Time
 	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
@@ -127,7 +125,7 @@ var words = map[Code]struct {
 	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Not resolved: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl check {alias}", true},
 	NotChosen:      {"follow no longer passed on {node}", "The log of the other tool says whether it has switched over, and why", false},
 	Changed:        {"{keys} had just been changed on {node}", "", false},
-	LinkDown:       {"no client reached {node}", "It can recur until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
+	LinkDown:       {"a virtual IP was cut off on {node}", "It can recur until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
 	Diverted:       {"the cloud no longer delivered the address to {node}", "It can recur until you know who moved it. The audit log of the cloud may say it", true},
 	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down", true},
 	Unheard:        {"the daemon on {node} ran on, but {other} did not hear it", "It can recur until you know why {other} did not hear {node}. " + testPaths, true},
@@ -157,7 +155,7 @@ var words = map[Code]struct {
 	StandbyKilled:  {"no failover to {node}: its daemon " + killed, "", false},
 	StandbySilent:  {"no failover to {node}: it did not respond", "", false},
 	CloudDeclined:  {"the cloud did not move the address to {node}", "", false},
-	Unserved:       {text: "{node} served no clients", fault: true},
+	Unserved:       {text: "it counted as down on {node}", fault: true},
 	PartlyServed:   {text: "{node} may not have served all clients", fault: true},
 	Withheld:       {text: "{detail}", fault: true},
 	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
@@ -195,10 +193,6 @@ func (t *timeline) short(r Reason) string {
 		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
 	case r.isNeverServed:
 		return "as far as the journals go, no host has served it yet"
-	case r.Code == Unserved && r.problem == string(problem.UnitDown.Code): // a process can serve in any state of its unit
-		return t.fill("the service counted as down on {node}", r, "")
-	case r.Code == Unserved && r.beginsEarly:
-		return t.fill("it counted as down on {node}", r, "")
 	case !known:
 		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
 		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
@@ -223,8 +217,11 @@ func (r Reason) moreAboutData() (text string) {
 	return text
 }
 
-// long returns a reason in words.
+// long returns a reason in words. Of an [Unserved] it returns only the problem: no host knows what all clients got.
 func (t *timeline) long(r Reason) string {
+	if harm := r.harm(); harm != "" {
+		return harm
+	}
 	if w, known := words[r.Code]; !known || strings.Contains(w.text, "{detail}") {
 		return t.short(r)
 	}

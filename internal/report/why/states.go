@@ -42,7 +42,7 @@ func (r *record) hasCause(code problem.Code) bool { return r.event.Entry.Cause.C
 // reason returns the problem of a harm.
 func (r *record) reason() Reason {
 	e := r.event.Entry
-	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code, manner: e.Manner, beginsEarly: e.Early}
+	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code, manner: e.Manner}
 	if e.Static {
 		why.Code = Withheld
 	} else if r.state == availability.Degraded {
@@ -313,7 +313,7 @@ func (s *story) drainBehind(r *record) *Event {
 	return drain
 }
 
-// hasLinkLapse reports whether the host of a record has noted that no client reached it then.
+// hasLinkLapse reports whether the host of a record has noted that a virtual IP was cut off then.
 func (s *story) hasLinkLapse(r *record) bool {
 	isLink := func(l *lapse) bool { return l.why.Code == LinkDown && l.touches(r.span) }
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {

@@ -96,11 +96,11 @@ func (p *present) sayVacancy(outages []*outage) {
 	case o.unsure: // other hosts may have served since
 		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	case silent != nil:
-		p.say("As far as this host knows, %s has counted as down since %s: %s.", p.Alias, p.clock(o.from), cmp.Or(o.reasons[0].harm(), p.long(o.reasons[0])))
+		p.say("As far as this host knows, %s has counted as down since %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	case o.reasons[0].isSampled:
 		p.say("%s was last known to work at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	default:
-		p.say("%s has counted as down since %s: %s.", p.Alias, p.clock(o.from), cmp.Or(o.reasons[0].harm(), p.long(o.reasons[0])))
+		p.say("%s has counted as down since %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	}
 }
 
@@ -195,7 +195,7 @@ func (p *present) sayActive(c roster.Candidate) (told Reason) {
 func (p *present) sayReach(c roster.Candidate, t *tenure) {
 	n := p.report(c)
 	if n.Unreachable != "" {
-		p.say("NO CLIENT REACHES IT THERE: %s.", n.Unreachable)
+		p.say("A VIRTUAL IP IS CUT OFF THERE: %s.", n.Unreachable)
 		if !p.service.IsExclusive() && slices.ContainsFunc(p.service.Candidates, p.isSilent) {
 			p.say("Another host may be active, too.")
 		}

@@ -337,9 +337,9 @@ func (s *script) addReferences() {
 // TestShortHistoryNamesLastingCause: the line of an outage has what took most of its time, beside what began it.
 func TestShortHistoryNamesLastingCause(t *testing.T) {
 	for name, want := range map[string]string{
-		"moved-to-a-host-that-fails": ": root moved it from db-1 to db-2; for most of the time, db-2 served no clients: the client-check of db fails at db-2: NOSCRIPT\n",
+		"moved-to-a-host-that-fails": ": root moved it from db-1 to db-2; for most of the time, the client-check of db fails at db-2: NOSCRIPT\n",
 		"one-fault-outlasts-another": " is down; for most of the time, the health check on web-1 failed: connection refused\n",
-		"backends-fail-in-two-ways":  ": connection refused; for most of the time, web-1 served no clients: it has no backend: timed out\n",
+		"backends-fail-in-two-ways":  ": connection refused; for most of the time, it has no backend: timed out\n",
 		"lease-without-a-quorum":     "; for most of the time, no failover for ",
 		"database-moved":             ": root moved it from db-1 to db-2\n",
 	} {

@@ -22,7 +22,7 @@ var ofPeers = map[journal.Event]string{
 // ofDuties has the events whose cause or error follows.
 var ofDuties = map[journal.Event]string{
 	journal.Healthy: "healthy", journal.Unhealthy: "unhealthy", journal.Taking: "takes over", journal.Inactive: "released the service",
-	journal.Unreachable: "no client reaches it", journal.Reachable: "clients can reach it again", journal.Delivered: "the cloud delivers the address here",
+	journal.Unreachable: "a virtual IP is cut off", journal.Reachable: "the virtual IP is no longer cut off", journal.Delivered: "the cloud delivers the address here",
 	journal.Declined: "the cloud does not move the address here",
 	journal.Diverted: "the cloud no longer delivers the address here",
 	journal.Chosen:   "follow passes", journal.NotChosen: "follow no longer passes",

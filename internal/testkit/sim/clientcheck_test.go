@@ -125,7 +125,7 @@ func TestClientsBlocked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 				active, begin := c.Hosts[0], time.Now()
-				isDown := hasState(t, active, availability.Down, "other hosts cannot reach mysql-server on server-01")
+				isDown := hasState(t, active, availability.Down, "the client-check of mysql-server fails at server-01")
 				wantTesters(t, c, 1, 2)
 				blockAt(c, active, way)
 				blocked := time.Now()
@@ -136,12 +136,34 @@ func TestClientsBlocked(t *testing.T) {
 				opened := time.Now()
 				c.Within(recovered, "up", hasState(t, active, availability.Up))
 				time.Sleep(time.Second)
-				wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), "other hosts cannot reach mysql-server on server-01", "!degraded")
+				wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), "the client-check of mysql-server fails at server-01", "!degraded")
 				wantTimes(t, c, begin, 0, 0, 0)
 				return active
 			})
 		})
 	}
+}
+
+// TestOnlyEvidenceOfClientCheck: the check can fail at any virtual IP, and only for the testers.
+func TestOnlyEvidenceOfClientCheck(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		begin, first := time.Now(), c.Hosts[0].File().Duties[0].VIPs[0].Prefix.Addr().String()
+		wantNoAddress := func(state availability.State) {
+			t.Helper()
+			c.Within(noticed, state.String(), hasState(t, c.Hosts[2], state, "connection refused"))
+			for _, f := range c.Hosts[2].Core().Assess(t.Context()).All() {
+				wantWords(t, f.Remedy, "!"+first)
+			}
+		}
+		setWayOf(c, c.Hosts[1], sim.Refused)
+		wantNoAddress(availability.Degraded)
+		blockAt(c, c.Hosts[0], sim.Refused)
+		wantNoAddress(availability.Down)
+		time.Sleep(10 * time.Second)
+		wantWords(t, historyOn(t, c.Hosts[2], sim.Service, begin).Text(),
+			"Cause: the client-check of mysql-server fails at server-01: connection refused", "!no client")
+		return c.Hosts[0]
+	})
 }
 
 // TestProgramAsClient: a program does not tell whether a server has answered, so no report says that none was reached.
@@ -169,7 +191,7 @@ func TestNotifyScriptFails(t *testing.T) {
 		}
 	}
 	oneActiveWith(t, withScripts, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		const lead = "clients of mysql-server fail at server-01, where its on-activate has failed"
+		const lead = "the client-check of mysql-server fails at server-01, where its on-activate has failed"
 		active := c.Hosts[0]
 		runHook := func(fails bool) {
 			active.FailHooks(fails)
@@ -182,7 +204,7 @@ func TestNotifyScriptFails(t *testing.T) {
 
 		blockAt(c, active, sim.Refused)
 		blocked := time.Now()
-		c.Within(noticed, "down", hasState(t, c.Hosts[2], availability.Down, lead, "other hosts cannot reach"))
+		c.Within(noticed, "down", hasState(t, c.Hosts[2], availability.Down, lead, "the client-check of mysql-server fails at server-01: connection refused"))
 		time.Sleep(10 * time.Second)
 		c.World.SetWays(nil)
 		runHook(false)
@@ -242,7 +264,7 @@ func TestRepeatsKeepTheirCauses(t *testing.T) {
 			func() { blockAt(c, c.Hosts[0], sim.Refused) },
 		} {
 			lasts(fault)
-			wantWords(t, textSince(lasts(fault)), "cannot reach", "! times, for")
+			wantWords(t, textSince(lasts(fault)), "connection refused", "! times, for")
 		}
 		return c.Hosts[0]
 	})
@@ -343,7 +365,7 @@ func TestCheckSucceededBeforeRestart(t *testing.T) {
 		for _, h := range c.Hosts {
 			h.Start()
 		}
-		c.Within(20*time.Second, "down", hasState(t, c.Hosts[0], availability.Down, "other hosts cannot reach"))
+		c.Within(20*time.Second, "down", hasState(t, c.Hosts[0], availability.Down, "the client-check of mysql-server fails at"))
 		return c.Hosts[0]
 	})
 }
@@ -396,9 +418,9 @@ func TestNoMoveWithoutStandby(t *testing.T) {
 		}
 		blockAt(c, c.Hosts[0], sim.Refused)
 		c.Hosts[1].Break()
-		wantWords(t, advice(), "other hosts cannot reach", "mrkmctl move")
+		wantWords(t, advice(), "the client-check of mysql-server fails at", "mrkmctl move")
 		c.Hosts[2].Break()
-		wantWords(t, advice(), "other hosts cannot reach", "!mrkmctl move")
+		wantWords(t, advice(), "the client-check of mysql-server fails at", "!mrkmctl move")
 		c.Hosts[1].Mend()
 		c.Hosts[2].Mend()
 		return c.Hosts[0]

@@ -113,7 +113,7 @@ func TestBlockedHostTurnedOff(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		text := wantPeriod(t, next, availability.Down, blocked, served)
 		t.Log(text)
-		wantWords(t, text, "other hosts cannot reach mysql-server on server-01: connection refused")
+		wantWords(t, text, "the client-check of mysql-server fails at server-01: connection refused")
 		return next
 	})
 }
@@ -129,7 +129,7 @@ func TestMoveEndsFirewall(t *testing.T) {
 		}
 		ended := time.Now()
 		time.Sleep(5 * time.Second)
-		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, ended), "server-01 served no clients", "!server-02 served no clients")
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, ended), "fails at server-01", "!fails at server-02", "!counted as down on server-02")
 		return c.Hosts[1]
 	})
 }

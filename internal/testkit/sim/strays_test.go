@@ -241,7 +241,7 @@ func TestHostTakesNameOfService(t *testing.T) {
 			t.Fatal(err)
 		}
 		wantWords(t, answer.Text(time.Now()), "api is DOWN", cause, "!mrkmctl delete", "!operator removed")
-		wantWords(t, historyOn(t, asked, "api", since).Text(), "api is down", "served no clients: "+cause, "!no host has served")
+		wantWords(t, historyOn(t, asked, "api", since).Text(), "api is down", "Cause: "+cause, "!no host has served")
 
 		rename("server-04")
 		wantWords(t, historyOn(t, asked, "api", since).Text(), "1 outage", cause, "!operator removed")

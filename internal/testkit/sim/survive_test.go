@@ -164,7 +164,7 @@ func TestDrainWhileDown(t *testing.T) {
 			t.Fatalf("the service is up: %s", got)
 		}
 		blockAt(c, active, sim.Dropped)
-		c.Within(2*noticed, "the service is down", hasState(t, active, availability.Down, "cannot reach"))
+		c.Within(2*noticed, "the service is down", hasState(t, active, availability.Down, "the client-check of mysql-server fails at"))
 		wantWords(t, drainRefusals(t, c.Hosts[1]), "would have no working host")
 		blockAt(c, active, sim.Open)
 		return active

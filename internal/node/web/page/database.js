@@ -12,7 +12,7 @@ function commits(primary) {
   if (need === 0) return 'no synchronous standby';
   if (confirming.length >= need) return count(need, 'synchronous standby');
   if (confirming.length + outsiders >= need) return 'replicas that no takeover asks confirm commits';
-  return `no commit is confirmed: ${confirming.length} of ${need} replicas follow`;
+  return `${confirming.length} of ${need} necessary replicas confirm commits`;
 }
 
 // link returns how a host follows the primary: confirms, follows or broken.
