@@ -133,6 +133,7 @@ func TestBrowser(t *testing.T) {
 	t.Run("green only if known", b.greenOnlyIfKnown)
 	t.Run("no false promise", b.noFalsePromise)
 	t.Run("outage", b.outage)
+	t.Run("links to listeners", b.linksToListeners)
 	t.Run("headline", b.headline)
 	t.Run("many are down", b.manyAreDown)
 	t.Run("database and listeners", b.databaseAndListeners)
@@ -211,6 +212,27 @@ func (b tab) outage(t *testing.T) {
 	b.Await(t, "document.querySelector('.bar .track').ariaLabel", "unknown, from ", "10.0.0.134, from ", "; down 4.0 s, from ")
 	b.Await(t, "parseFloat(document.querySelector('.bar .stretch.unknown').style.width) > 95", "true")
 	b.Await(t, "document.querySelector('td.total').innerText + document.querySelector('td.total b')?.title", "96.", " %", "down for 4.0 s, unknown for 5")
+}
+
+// Two listeners are degraded in the same second, and one recovers. Each incident has its own link, and an older link still works.
+func (b tab) linksToListeners(t *testing.T) {
+	s, at := pair(t, 0), time.Now().Add(-time.Minute).Truncate(time.Second)
+	state := func(after time.Duration, status string, names ...string) journal.Entry {
+		return journal.Entry{Time: at.Add(after), Event: journal.State, Kind: availability.Listener, Names: names, Status: status}
+	}
+	s.journals = []why.Node{{Address: self, Report: why.Report{Journal: []journal.Entry{
+		{Time: at.Add(-time.Minute), Event: journal.Started, Records: true},
+		state(-time.Minute, "up", "api", "inner"), state(0, "degraded", "api", "inner"), state(20*time.Second, "up", "api"),
+	}}}}
+	const chosen = "document.querySelector('.card.outage')?.innerText"
+	b.open(t, s.raise(), "#hosts%40"+at.UTC().Format(time.RFC3339))
+	b.Await(t, chosen, "the listener ")
+	for name, title := range map[string]string{"api": "was degraded", "inner": "is degraded"} {
+		address := fmt.Sprintf("listener/%s/%s@%s", name, self, at.UTC().Format(time.RFC3339))
+		b.Await(t, "[...document.querySelectorAll('.incidents > li')].map(li => li.id).join()", address)
+		b.Run(t, fmt.Sprintf("location.hash = encodeURIComponent(%q)", address))
+		b.Await(t, chosen, fmt.Sprintf("the listener %s on %s %s", name, self, title))
+	}
 }
 
 // failing returns a record of a service that is active on its host, and does not work.

@@ -23,7 +23,7 @@ export const matches = names => !model.search || names.some(name => name?.toLowe
 // isOutside reports whether the host takes no part in the cluster. Then it does not know which services work.
 export const isOutside = () => model.state.problems.some(p => p.problem === 'outside' && p.host === model.state.host);
 
-// route returns what the address of the page asks for: #/VIEW, #SERVICE, or #SERVICE@TIME for an incident.
+// route returns what the address of the page asks for: #/VIEW, #SERVICE, or #SUBJECT@TIME for an incident.
 export function route() {
   let to = location.hash.slice(1);
   try { to = decodeURIComponent(to); } catch { /* a broken link names no service */ }

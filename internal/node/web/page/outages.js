@@ -7,16 +7,18 @@ import { card, copy, count, fold, icon, sentences, word } from './parts.js';
 import { picture } from './lanes.js';
 
 // The address of an incident has its subject and when it began. A link in a ticket works on every host.
-const subject = i => i.aliases[0] || 'hosts';
-const address = i => `${subject(i)}@${new Date(i.begin).toISOString().slice(0, 19)}Z`;
+// A listener or resolver is KIND/NAME/HOST. 'hosts' fits every incident without a service: older links have it.
+const subjects = i => i.aliases.length ? i.aliases : [...(i.subjects || []).map(s => `${s.kind}/${s.name}/${s.host}`), 'hosts'];
+const second = i => new Date(i.begin).toISOString().slice(0, 19) + 'Z';
+const address = i => `${subjects(i)[0]}@${second(i)}`;
 const link = i => '#' + encodeURIComponent(address(i));
 
 // linked returns the incident to which the address of the page leads. The hosts may differ by a moment, and more may belong to it by now.
 function linked() {
   const { name, at } = route(), time = Date.parse(at), near = 3000;
-  const fitting = model.past.incidents.filter(i => (i.aliases.includes(name) || name === subject(i)) &&
+  const fitting = model.past.incidents.filter(i => subjects(i).includes(name) &&
     Date.parse(i.begin) - near <= time && time <= (i.end ? Date.parse(i.end) : Infinity) + near);
-  return fitting.find(i => address(i) === `${name}@${at}`) || fitting[0];
+  return fitting.find(i => address(i) === `${name}@${at}`) || fitting.find(i => second(i) === at) || fitting[0];
 }
 
 const who = e => [e.name, e.entry.alias].filter(Boolean).join(', ');
@@ -70,7 +72,7 @@ export function latest(incidents) {
 function chosen() {
   const { name, at } = route(), i = linked();
   if (i) return card('outage', i.title, h('span.quiet', when(i)), story(i));
-  return h('p.card.empty', 'This is not among the latest incidents. On a host: ', h('code', `mrkmctl why ${name === 'hosts' ? 'all' : word(name)} --since ${word(at)}`));
+  return h('p.card.empty', 'This is not among the latest incidents. On a host: ', h('code', `mrkmctl why ${name === 'hosts' || name.includes('/') ? 'all' : word(name)} --since ${word(at)}`));
 }
 
 export function outages() {
