@@ -117,6 +117,12 @@ func TestListenersInACircle(t *testing.T) {
 			"b: {listen: '127.0.0.1:3', backends: '127.0.0.1:4'}, c: {listen: '127.0.0.1:4', backends: '127.0.0.1:2'}": circle + "a, b, c, a",
 		"a: {listen: '0.0.0.0:80', backends: '127.0.0.1:81'}, b: {listen: '127.0.0.1:81', backends: '10.0.0.2:80'}":               "",
 		"a: {listen: '0.0.0.0:80', backends: '127.0.0.1:81'}, b: {listen: '127.0.0.1:81', backends: '10.0.0.1:80', network: udp}": "",
+
+		// A backend with weight 0 gets no clients, and two ways to one listener are no circle.
+		"a: {listen: '127.0.0.1:1', backends: '127.0.0.1:2'}, " +
+			"b: {listen: '127.0.0.1:2', backends: [{address: '127.0.0.1:1', weight: 0}, '10.0.0.2:80']}": "",
+		"a: {listen: '127.0.0.1:1', backends: '127.0.0.1:2, 127.0.0.1:3'}, " +
+			"b: {listen: '127.0.0.1:2', backends: '127.0.0.1:3'}, c: {listen: '127.0.0.1:3', backends: '10.0.0.2:80'}": "",
 	} {
 		const head = "auth-key: 0123456789abcdef\nhost: 10.0.0.1, web-01\nalias: [web, {name: lb, vip: 10.0.0.100/24}]\n"
 		c, err := Parse("f.yml", []byte(head+"proxy: {"+listeners+"}\n"), Options{})

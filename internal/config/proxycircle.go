@@ -11,22 +11,18 @@ import (
 // checkCircles warns of listeners that forward to each other. It refuses none: a circle through
 // backups does no harm while other backends work.
 func (l *loader) checkCircles(c *Config) {
-	next := c.forwardings()
-	reported := map[string]bool{}
-	for _, p := range c.Proxies {
-		if reported[p.Name] {
-			continue
+	search := circleSearch{next: c.forwardings(), onWay: map[*Proxy]int{}, done: map[*Proxy]bool{}, inCircle: map[*Proxy]bool{}}
+	for i := range c.Proxies {
+		search.visit(&c.Proxies[i])
+	}
+	for _, circle := range search.circles {
+		var names []string
+		for _, p := range circle {
+			names = append(names, p.Name)
 		}
-		circle := wayBack([]string{p.Name}, next, map[string]bool{})
-		if circle == nil {
-			continue
-		}
-		for _, name := range circle {
-			reported[name] = true
-		}
-		at, path := l.placeOfBackends(&p)
+		at, path := l.placeOfBackends(circle[0])
 		l.Warning(at, path, "the listeners forward to each other in a circle: %s. One client can use up max-conns: remove one of these backends",
-			strings.Join(circle, ", "))
+			strings.Join(append(names, names[0]), ", "))
 	}
 }
 
@@ -39,8 +35,17 @@ func (l *loader) placeOfBackends(p *Proxy) (at tree.Place, path string) {
 	return v.Get(p.Name).Get(key).Place, tree.Join(tree.Join(v.Key, p.Name), key)
 }
 
-// forwardings returns for each listener the other listeners that are its backends.
-func (c *Config) forwardings() map[string][]string {
+// forwardings returns for each listener the other listeners to which it sends clients.
+func (c *Config) forwardings() map[*Proxy][]*Proxy {
+	type port struct {
+		number uint16
+		udp    bool
+	}
+	listeners := map[port][]*Proxy{}
+	for i, p := range c.Proxies {
+		at := port{number: p.Listen.Port(), udp: p.UDP}
+		listeners[at] = append(listeners[at], &c.Proxies[i])
+	}
 	own := slices.Clone(c.Host.Addrs)
 	for _, d := range c.Duties {
 		for _, vip := range d.VIPs {
@@ -48,12 +53,13 @@ func (c *Config) forwardings() map[string][]string {
 		}
 	}
 	isOwn := func(a netip.Addr) bool { return slices.Contains(own, a) }
-	next := map[string][]string{}
-	for _, p := range c.Proxies {
-		for _, b := range c.knownBackends(&p) {
-			for _, other := range c.Proxies {
-				if ReachesListener(b, other.Listen, isOwn) && other.UDP == p.UDP && other.Name != p.Name {
-					next[p.Name] = append(next[p.Name], other.Name)
+	next := map[*Proxy][]*Proxy{}
+	for i := range c.Proxies {
+		p := &c.Proxies[i]
+		for _, b := range c.weightedBackends(*p) {
+			for _, other := range listeners[port{number: b.Port(), udp: p.UDP}] {
+				if other != p && ReachesListener(b, other.Listen, isOwn) {
+					next[p] = append(next[p], other)
 				}
 			}
 		}
@@ -61,19 +67,43 @@ func (c *Config) forwardings() map[string][]string {
 	return next
 }
 
-// wayBack continues a way through listeners until it is at its first one again. It returns nil if it cannot.
-func wayBack(way []string, next map[string][]string, seen map[string]bool) []string {
-	for _, name := range next[way[len(way)-1]] {
-		if name == way[0] {
-			return append(way, name)
-		}
-		if seen[name] {
-			continue
-		}
-		seen[name] = true
-		if circle := wayBack(append(way, name), next, seen); circle != nil {
-			return circle
+// weightedBackends returns the known backends without those of weight 0, which get no new clients.
+func (c *Config) weightedBackends(p Proxy) []netip.AddrPort {
+	p.Backends = slices.DeleteFunc(slices.Clone(p.Backends), func(b ProxyBackend) bool { return b.Weight == 0 })
+	return c.knownBackends(&p)
+}
+
+// circleSearch is a depth-first search that visits each listener once.
+type circleSearch struct {
+	next     map[*Proxy][]*Proxy
+	way      []*Proxy
+	onWay    map[*Proxy]int // the index in way
+	done     map[*Proxy]bool
+	inCircle map[*Proxy]bool
+	circles  [][]*Proxy // each has a listener that no earlier circle has
+}
+
+func (s *circleSearch) visit(p *Proxy) {
+	if s.done[p] {
+		return
+	}
+	s.onWay[p] = len(s.way)
+	s.way = append(s.way, p)
+	for _, other := range s.next[p] {
+		if start, isOnWay := s.onWay[other]; !isOnWay {
+			s.visit(other)
+		} else if !s.inCircle[p] {
+			s.add(s.way[start:])
 		}
 	}
-	return nil
+	s.way = s.way[:len(s.way)-1]
+	delete(s.onWay, p)
+	s.done[p] = true
+}
+
+func (s *circleSearch) add(circle []*Proxy) {
+	s.circles = append(s.circles, slices.Clone(circle))
+	for _, p := range circle {
+		s.inCircle[p] = true
+	}
 }
