@@ -1,7 +1,6 @@
 package why
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -81,7 +80,10 @@ func (g *harmGroup) byEnds() (parts []*harmGroup) {
 		endsAlike := func(part *harmGroup) bool {
 			return g.latest[part.first.subject].to.Sub(g.latest[r.subject].to).Abs() < atOnce
 		}
-		part := cmp.Or(partOf[r.subject], last(parts, endsAlike))
+		part := partOf[r.subject]
+		if part == nil {
+			part = last(parts, endsAlike)
+		}
 		if part == nil {
 			part = newHarmGroup(r)
 			parts = append(parts, part)
