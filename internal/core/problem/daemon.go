@@ -117,7 +117,7 @@ var (
 		Remedy: "The network between them loses data. Run there: mrkmctl doctor",
 	})
 	HostsUnread = Define[File](Row{
-		Code: "hosts-unread", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: 10 * time.Second,
+		Code: "hosts-unread", Kind: KindConfiguration, Severity: Info, Spread: Shared, After: 10 * time.Second, MayHarm: true,
 		Title: "{host} cannot read the hosts file {path}", Reason: "{detail}",
 		Remedy: "Repair the file, or remove it from static. Names that this daemon has read from it stay until it stops. If it has started without the file, it has none.",
 	})

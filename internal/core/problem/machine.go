@@ -50,7 +50,7 @@ var (
 	RestartDue = Define[Keys](Row{
 		Code: "restart-due", Kind: KindConfiguration, Severity: Info,
 		Title: "{host} still uses the earlier {keys}", Reason: "a reload does not change that",
-		Remedy: "Run there: systemctl restart murakumo. That causes no failover.",
+		Remedy: "If clients and other hosts are ready for the new values, run there: systemctl restart murakumo. The restart itself causes no failover.",
 	})
 	UnsafeFile = Define[Detail](Row{
 		Code: "unsafe-file", Kind: KindConfiguration, Severity: Warning, Lingers: 15 * time.Second,

@@ -63,7 +63,7 @@ func (rd *readiness) check(ctx context.Context) (problem.Faults, error) {
 	), nil
 }
 
-// checkOff returns a fault if a setting that keeps InnoDB from writing is on.
+// checkOff returns a fault if a setting that can keep InnoDB from writing is on.
 func (rd *readiness) checkOff(name, value string) problem.Faults {
 	if isOff(value) {
 		return nil
@@ -72,7 +72,7 @@ func (rd *readiness) checkOff(name, value string) problem.Faults {
 		Name:   name,
 		Value:  value,
 		Wanted: "0",
-		Effect: "it cannot write",
+		Effect: "InnoDB can refuse writes",
 		Apply:  "restart " + rd.install.productName(),
 	})
 }

@@ -178,7 +178,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 			c.State.EndHold(cause.DrainOrder, o.Alias)
 			c.holdsChanged()
 		}
-		return []control.Step{{Alias: o.Alias, Text: "this host may become active again; the services stay where they are"}}, nil
+		return []control.Step{{Alias: o.Alias, Text: "this host may become active again"}}, nil
 	case control.Move:
 		return c.move(ctx, o, user, time.Now())
 	case control.Restart:

@@ -36,7 +36,7 @@ func (x *search) adviseMoves(services []Service) {
 		case f.TryMove:
 			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
 		case f.Code == problem.NoBackend.Code && !slices.ContainsFunc(standbys, lacksBackend):
-			const offer = "The standbys have a backend. To let one serve: mrkmctl move {alias}"
+			const offer = "A backend passes the check of the standbys. To try one of them: mrkmctl move {alias}"
 			f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 		}
 	}
