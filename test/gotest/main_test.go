@@ -121,12 +121,13 @@ failed: test/sandbox/run env MURAKUMO_SOAK=true go test -count=1 -v ./a -run '^T
 	}
 }
 
-// The reason for a failure is repeated at the end, however long the logs that follow it.
+// The reason for a failure is repeated at the end, however long and many the logs that follow it.
 func TestMessagesAreRepeated(t *testing.T) {
+	log := "    a_test.go:3: server-01:\n" + strings.Repeat("        a line of its log\n", 1000)
 	r := newReport(io.Discard, nil, true)
 	for _, e := range []event{
 		{Action: "output", Output: "    a_test.go:7: clients write: not within 20s:\n        refused\n"},
-		{Action: "output", Output: "    a_test.go:3: server-01:\n" + strings.Repeat("        a line of its log\n", 1000)},
+		{Action: "output", Output: strings.Repeat(log, 2*maxMessages)},
 		{Action: "fail"},
 	} {
 		e.Package, e.Test = "murakumo/a", "TestA"

@@ -3,11 +3,20 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
-// message matches what one call of t.Log, t.Error or t.Fatal has printed: the first line, and the others.
-var message = regexp.MustCompile(`(?m)^ +(\w+\.go:\d+: .{0,300}).*\n((?: {8}.*\n)*)`)
+// message matches what one call of t.Log, t.Error or t.Fatal has printed: its place in the source,
+// the first line, and the others.
+var message = regexp.MustCompile(`(?m)^ +(\w+\.go:\d+): (.{0,300}).*\n((?: {8}.*\n)*)`)
+
+// The groups of a match of message.
+const (
+	place = iota + 1
+	firstLine
+	body
+)
 
 const (
 	// maxMessages is how many messages of a failed test the summary repeats.
@@ -23,13 +32,19 @@ func lastMessages(test, output string) string {
 	if len(found) == 0 {
 		return ""
 	}
+	// A loop that logs the state of each host counts once, or a large cluster would displace the reason.
+	found = slices.CompactFunc(found, areLogsOfOneLoop)
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s ended with:\n", test)
 	for _, match := range found[max(0, len(found)-maxMessages):] {
-		fmt.Fprintf(&text, "    %s\n", match[1])
-		if body := match[2]; len(body) <= maxBody {
-			text.WriteString(body)
+		fmt.Fprintf(&text, "    %s: %s\n", match[place], match[firstLine])
+		if !isLog(match) {
+			text.WriteString(match[body])
 		}
 	}
 	return text.String()
 }
+
+func isLog(match []string) bool { return len(match[body]) > maxBody }
+
+func areLogsOfOneLoop(a, b []string) bool { return a[place] == b[place] && isLog(a) && isLog(b) }
