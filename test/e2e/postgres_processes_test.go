@@ -27,43 +27,67 @@ var processFaults = []fault{
 		name, _ := d.process(t, active)
 		return d.slow(func() []int { return d.servers[active].(*cluster).named(name) })
 	}, true, nil},
-	{"a tool spoils the configuration of all hosts, and the server is killed", func(t *testing.T, d *databases, active int) func() {
-		until(t, "the replicas have everything", time.Minute, func() string { // the server that is killed does not start again
-			return contains(d.data[active].mrkmctl(t, "--why", "db"), "Synchronous standby: ")
-		})
-		var heal []func()
-		line := 0 // the same on all hosts. A report can still be about the last mistake, in the line before
-		for i, s := range d.servers {
-			c := s.(*cluster)
-			file := filepath.Join("/etc/postgresql", c.version, c.name, "conf.d/test.conf")
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
+	{"a tool spoils the configuration of all hosts, and the server is killed", spoilAllAndKill, false, combination.hasStandby},
+}
+
+// spoilAllAndKill leaves no host that can take over, until the reports have named the mistake.
+// A busy machine causes takeovers of its own, so each step looks which servers run and which is the primary.
+func spoilAllAndKill(t *testing.T, d *databases, active int) func() {
+	asked := d.data[active]
+	until(t, "the replicas have everything", time.Minute, func() string { // the server that is killed does not start again
+		return contains(asked.mrkmctl(t, "--why", "db"), "Synchronous standby: ")
+	})
+	var files []spoiledFile
+	for _, s := range d.servers {
+		files = append(files, s.(*cluster).spoil(t))
+	}
+	// The same on all hosts. A report can still be about the last mistake, in the line before.
+	line := strings.Count(files[0].text, "\n")
+	for i, file := range files {
+		until(t, "--doctor names the line of "+d.data[i].name, time.Minute, func() string {
+			if d.servers[i].postmaster() == 0 { // it has lost its lease, and reports quote its failed start instead
+				return ""
 			}
-			spoiled := string(text) + "statment_timeout = 60s\n"
-			write(t, file, spoiled, 0o644)
-			line = strings.Count(spoiled, "\n")
-			until(t, "--doctor names the line of "+d.data[i].name, time.Minute, func() string {
-				return contains(strings.Join(strings.Fields(d.data[active].mrkmctl(t, "--doctor")), " "), fmt.Sprintf("line %d of %s is wrong", line, file))
-			})
-			heal = append(heal, func() {
-				if now, err := os.ReadFile(file); err != nil || string(now) != spoiled {
-					t.Errorf("the daemon has changed %s: %v\n%s", file, err, now)
-				}
-				run(t, "sed", "-i", "s/^statment_timeout/#&/", file)
-			})
-		}
-		if pid := d.servers[active].postmaster(); pid != 0 {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
-		}
-		until(t, "the takeover fails, and --why names the line", time.Minute, func() string {
-			return contains(d.data[active].mrkmctl(t, "--why", "db"), fmt.Sprintf("cannot take over: line %d of ", line))
+			unwrapped := strings.Join(strings.Fields(asked.mrkmctl(t, "--doctor")), " ")
+			return contains(unwrapped, fmt.Sprintf("line %d of %s is wrong", line, file.path))
 		})
-		for _, f := range heal { // no reload is needed
-			f()
+	}
+	until(t, "the takeover fails, and --why names the line", time.Minute, func() string {
+		if primary := d.observer.holder(); primary != nil {
+			kill(d.serverOf(primary).(*cluster).named("postmaster"), syscall.SIGKILL)
 		}
-		return func() {}
-	}, false, combination.hasStandby},
+		told := asked.mrkmctl(t, "--why", "db")
+		if strings.Contains(told, "The takeover waits for ") { // it began before the mistake, and needs a server that does not start
+			return contains(told, fmt.Sprintf(`test.conf" line %d: `, line))
+		}
+		return contains(told, fmt.Sprintf("cannot take over: line %d of ", line))
+	})
+	for _, file := range files {
+		file.correct(t)
+	}
+	return func() {}
+}
+
+// spoiledFile is a configuration file with a mistake in its last line.
+type spoiledFile struct{ path, text string }
+
+func (c *cluster) spoil(t *testing.T) spoiledFile {
+	t.Helper()
+	path := filepath.Join("/etc/postgresql", c.version, c.name, "conf.d/test.conf")
+	text, err := os.ReadFile(path)
+	must(t, err)
+	file := spoiledFile{path, string(text) + "statment_timeout = 60s\n"}
+	write(t, path, file.text, 0o644)
+	return file
+}
+
+// correct makes the mistake a comment. No reload is needed.
+func (f spoiledFile) correct(t *testing.T) {
+	t.Helper()
+	if now, err := os.ReadFile(f.path); err != nil || string(now) != f.text {
+		t.Errorf("the daemon has changed %s: %v\n%s", f.path, err, now)
+	}
+	run(t, "sed", "-i", "s/^statment_timeout/#&/", f.path)
 }
 
 // process returns one of the processes that matter, by its name.
