@@ -24,7 +24,9 @@ const severalClients = 3
 
 // mostWait reports whether several clients wait for a lock, and are at least half of the active
 // ones. The idle connections of a pool say nothing.
-func (c Clients) mostWait() bool { return c.Waiting >= severalClients && 2*c.Waiting >= c.Active }
+func (c Clients) mostWait() bool { return c.Waiting >= severalClients && c.halfWait() }
+
+func (c Clients) halfWait() bool { return c.Waiting > 0 && 2*c.Waiting >= c.Active }
 
 // Limits of a congestion. Polls are about a second apart.
 const (
@@ -34,6 +36,8 @@ const (
 	noticeableWait = time.Second
 	// longWait is too long for a single client. A backup holds its lock for a moment.
 	longWait = 10 * time.Second
+	// queueRefills is for how long the queue before a lock can be short, because clients give up as fast as they come.
+	queueRefills = 10 * time.Second
 )
 
 // Congestion follows the clients of a server from poll to poll. The zero value has seen no poll.
@@ -52,6 +56,7 @@ type Congestion struct {
 
 	commitStamp string
 	committedAt time.Time // the latest poll that has shown a commit
+	crowdedAt   time.Time // the latest poll at which the queue before a lock was long enough for an outage
 
 	refusing streak
 	idle     streak // it refuses new clients, and no other client does anything
@@ -114,9 +119,13 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	c.slow = c.slow.after(clients.mostWait() && clients.LongestWait >= noticeableWait, now)
 	c.overdue = c.overdue.after(clients.LongestWait >= longWait, now)
 	c.piledUp = c.piledUp.after(clients.mostWait() && isFull, now)
-	c.stuck = c.stuck.after(clients.mostWait() || isFull && clients.Waiting > 0, now)
+	isCrowded := clients.mostWait() || isFull && clients.Waiting > 0
+	if isCrowded {
+		c.crowdedAt = now
+	}
+	c.stuck = c.stuck.after(isCrowded || c.mayRefill(), now)
 	switch {
-	case clients.mostWait(), c.stuck.lasts(now):
+	case clients.mostWait(), c.isStuck():
 		c.Refusal = ""
 	case isFull:
 		c.Refusal = clients.Full
@@ -133,6 +142,15 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	c.idle = c.idle.after(c.Refusal != "" && (isIdle || staysIdle), now)
 	return c
 }
+
+// mayRefill reports whether the queue before a lock has only become short. Clients that have given
+// up were not served, so that neither ends an outage nor proves one.
+func (c Congestion) mayRefill() bool {
+	return !c.stuck.since.IsZero() && c.Clients.halfWait() && c.polledAt.Sub(c.crowdedAt) < queueRefills
+}
+
+// isStuck reports whether a lock has stopped all clients for more than a busy moment.
+func (c Congestion) isStuck() bool { return c.stuck.lasts(c.crowdedAt) }
 
 // getsOn reports whether some clients have been served since the poll before. A replica that replays short locks, one after
 // the other, can have all its clients waiting at each poll.
@@ -169,7 +187,7 @@ func (c Congestion) CommitsGoOn() bool {
 // isProvedBy reports whether a sign shows that the clients of a replica get on. Its log alone does not: the
 // commits are those of the primary. One poll does not end an outage, since a new client has yet to wait.
 func (c Congestion) isProvedBy(sign streak, now time.Time) bool {
-	if c.stuck.lasts(c.polledAt) {
+	if c.isStuck() {
 		return sign.lasts(now)
 	}
 	return !sign.since.IsZero()
@@ -196,7 +214,7 @@ func (c Congestion) Refusals() Hardship {
 // LockWaits returns since which poll clients wait for a lock for too long.
 func (c Congestion) LockWaits() Hardship {
 	switch {
-	case c.stuck.lasts(c.polledAt):
+	case c.isStuck():
 		return Hardship{Since: c.stuck.since, Total: true}
 	case c.slow.lasts(c.polledAt):
 		return Hardship{Since: c.slow.since}

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -18,6 +19,8 @@ func TestCongestion(t *testing.T) {
 		forgotten = Clients{Connected: 20, Active: 2, Waiting: 1, LongestWait: 10 * time.Second}
 		migration = Clients{Connected: 2, Active: 2, Waiting: 1, LongestWait: 3 * time.Second}
 		workers   = Clients{Connected: 100, Active: 21, Waiting: 20, LongestWait: 3 * time.Second}
+		twoLeft   = Clients{Connected: 2, Active: 2, Waiting: 2, LongestWait: 500 * time.Millisecond}
+		readers   = Clients{Connected: 20, Active: 9, Waiting: 2, LongestWait: 500 * time.Millisecond}
 		busy      = Clients{Full: full, Connected: 30, Active: 30}
 		leaked    = Clients{Full: full, Connected: 30}
 		uncounted = Clients{Full: full}
@@ -35,6 +38,11 @@ func TestCongestion(t *testing.T) {
 		"an old statement waits for a moment":    {[]Clients{calm, forgotten, calm, forgotten}, true, "...."},
 		"a migration waits for a backup":         {[]Clients{migration, migration, migration, migration}, false, "...."},
 		"the workers of a large pool wait":       {[]Clients{workers, workers, workers, calm}, false, "..L."},
+		"clients give up as fast as they come":   {[]Clients{contended, twoLeft, contended, twoLeft, twoLeft, contended, calm}, false, "..LLLL."},
+		"the same beside commits":                {[]Clients{contended, twoLeft, contended, twoLeft}, true, "...."},
+		"one long queue proves nothing":          {[]Clients{twoLeft, twoLeft, contended, twoLeft, twoLeft, twoLeft}, false, "......"},
+		"most clients get on again":              {[]Clients{queued, queued, queued, readers}, false, "..L."},
+		"the queue stays short":                  {append([]Clients{queued, queued, queued}, slices.Repeat([]Clients{twoLeft}, 10)...), false, "..LLLLLLLLLL."},
 		"a free connection does not end it":      {[]Clients{busy, calm, busy, calm, calm}, true, "rrrr."},
 		"idle clients have all connections":      {[]Clients{leaked, leaked, leaked, calm, calm}, false, "rrRr."},
 		"one busy poll does not end that":        {[]Clients{leaked, leaked, leaked, busy, leaked, busy, busy}, false, "rrRRRRr"},
