@@ -94,9 +94,15 @@ func (p Problem) canRecur() bool {
 	return p.Severity >= Warning && !byPerson && !p.Journaled && p.Lasts == 0
 }
 
-// goesOnAs reports whether another problem is a more precise account of the same fault. That is no pause.
+// goesOnAs reports whether another problem is an account of the same fault. That is no pause.
+// It is more precise, or it has the same cause: which problem follows from a cause depends on the role of the host.
 func (p Problem) goesOnAs(other Problem) bool {
-	return other.Alias != "" && other.Alias == p.Alias && other.Harm() >= p.Harm() && p.Flickers && slices.Contains(other.Explains, p.Code)
+	if p.Alias == "" || other.Alias != p.Alias || other.Harm() < p.Harm() {
+		return false
+	}
+	isMorePrecise := p.Flickers && slices.Contains(other.Explains, p.Code)
+	hasSameCause := p.Faults.Any() && other.Host == p.Host && other.Faults.Reasons() == p.Faults.Reasons()
+	return isMorePrecise || hasSameCause
 }
 
 // with returns the visits after a look that has found the problem.

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -46,6 +47,31 @@ func TestPreciseAccountIsNoPause(t *testing.T) {
 	for i, found := range [][]Problem{{vague}, {precise}, {precise}, nil} {
 		if all := r.Update(found, time.Unix(int64(i), 0), func(Problem) Words { return Words{} }); len(all) > 0 {
 			t.Errorf("look %d: %+v", i, all)
+		}
+	}
+}
+
+// TestLastingCauseIsNoPause: a host tries to take over again and again, so two problems alternate.
+func TestLastingCauseIsNoPause(t *testing.T) {
+	because := func(code Code, harm Harm, reason string) Problem {
+		return Problem{Row: Row{Code: code, Severity: Warning, Clients: harm}, Alias: "db", Faults: Faults{{Code: "invalid-file", Reason: reason}}}
+	}
+	asReplica := because("unready", Harmless, "line 7 is wrong")
+	for name, test := range map[string]struct {
+		between Problem
+		want    int
+	}{
+		"one cause":                {because("mistake", Harmless, "line 7 is wrong"), 0},
+		"two causes":               {because("mistake", Harmless, "line 9 is wrong"), 2},
+		"clients meet it at times": {because("refuses", AllClients, "line 7 is wrong"), 1},
+	} {
+		var r Recurrences
+		var got []Problem
+		for i, found := range slices.Repeat([]Problem{asReplica, test.between}, 4) {
+			got = r.Update([]Problem{found}, time.Unix(int64(i), 0), func(p Problem) Words { return Words{Title: string(p.Code)} })
+		}
+		if len(got) != test.want {
+			t.Errorf("%s: want %d intermittent faults, got %+v", name, test.want, got)
 		}
 	}
 }
