@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file makes one line of the faults that differ only in their service.
+// This file makes one line of the faults that differ only in their service, or only in their host.
 
 // mergeAlike returns the faults with one for all that have the same code, hosts and detail. It
 // changes none of them: the view of one service and the metrics need each.
@@ -73,4 +73,33 @@ func (f *fault) wordsOfAll(host, peers string) problem.Words {
 	}
 	w.Title, w.Reason = counted.Title, counted.Reason
 	return w
+}
+
+// distinctCauses returns the first causes of a verdict. The same fault of several hosts is one, so
+// it does not displace the other causes.
+func distinctCauses(findings []Finding) (causes []Finding) {
+	for _, f := range findings {
+		switch i := slices.IndexFunc(causes, f.repeats); {
+		case i >= 0:
+			causes[i].SameOn = append(causes[i].SameOn, f.Host)
+			causes[i].hosts = slices.Concat(causes[i].hosts, f.hosts)
+		case len(causes) < maxCauses:
+			causes = append(causes, f)
+		}
+	}
+	for i, c := range causes {
+		if c.SameOn != nil {
+			causes[i].Cause += "; the same on " + listHosts(c.SameOn)
+		}
+	}
+	return causes
+}
+
+// repeats reports whether a finding about a service says of its host what another one says of another host.
+func (f Finding) repeats(other Finding) bool {
+	if f.Alias == "" || f.Host == "" || other.Host == "" || f.Host == other.Host {
+		return false
+	}
+	sameServices := f.Alias == other.Alias && slices.Equal(f.Aliases, other.Aliases)
+	return f.Code == other.Code && sameServices && f.anyHost == other.anyHost
 }

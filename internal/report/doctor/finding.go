@@ -37,12 +37,15 @@ type Finding struct {
 	OrEarlier bool `json:"or_earlier,omitempty"`
 	// Aliases are the services that have the same fault, if there are several. Alias is the first one.
 	Aliases []string `json:"aliases,omitempty"`
+	// SameOn are further hosts with the same fault. Only the causes of a verdict have them.
+	SameOn []string `json:"same_on,omitempty"`
 	// EndsOutage reports that its remedy ends an outage at once.
 	EndsOutage bool `json:"ends_outage,omitempty"`
 
 	isSecondary bool // it has not begun an outage, and only keeps a host from ending it
 	effects     []effect
-	hosts       []netip.Addr // that have it, or are at the other end
+	hosts       []netip.Addr  // that have it, or are at the other end
+	anyHost     problem.Words // its texts without the name of its host
 }
 
 // NewFinding returns the problem of a host that is asked without a cluster.
@@ -113,6 +116,7 @@ func (x *search) finding(f *fault) (Finding, problem.Severity) {
 	})
 	if found.Harms() != nil {
 		found.Cause = causeOf(f, x.words(f), x.names(f.hosts))
+		found.anyHost = f.wordsOfAll("", x.names(f.Peers))
 	}
 	found.EndsOutage = f.endsOutage
 	found.isSecondary = len(f.prolonged) > 0 && len(f.down) == 0
@@ -187,11 +191,16 @@ const maxNames = 6
 
 func (x *search) names(hosts []netip.Addr) string {
 	var names []string
-	for _, h := range hosts[:min(len(hosts), maxNames)] {
+	for _, h := range hosts {
 		names = append(names, x.name(h))
 	}
-	if more := len(hosts) - maxNames; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
+	return listHosts(names)
+}
+
+// listHosts names the first hosts, and counts the rest.
+func listHosts(names []string) string {
+	if more := len(names) - maxNames; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), more)
 	}
 	return strings.Join(names, ", ")
 }

@@ -47,12 +47,14 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 	if len(worst) == 1 { // the equal faults of other services are no news about it
 		findings = a.findings
 	}
+	var causes []Finding
 	for _, f := range findings {
 		isCause := slices.ContainsFunc(f.effects, func(e effect) bool { return harmed[e.harms] })
-		if isCause && f.Cause != "" && len(v.Causes) < maxCauses {
-			v.Causes = append(v.Causes, f)
+		if isCause && f.Cause != "" {
+			causes = append(causes, f)
 		}
 	}
+	v.Causes = distinctCauses(causes)
 	v.Also = a.refusedFiles(v.Causes)
 	return v
 }
@@ -214,7 +216,11 @@ func (v Verdict) Explanation() (lines []string) {
 
 // Tells reports whether a finding is in the explanation, or only repeats the headline.
 func (v Verdict) Tells(f Finding) bool {
-	return f.Code == problem.ServiceDown.Code || slices.ContainsFunc(slices.Concat(v.Causes, v.Also), func(c Finding) bool { return c.Text == f.Text })
+	tells := func(c Finding) bool {
+		isSameFault := c.Code == f.Code && c.Alias == f.Alias && c.Reason == f.Reason
+		return c.Text == f.Text || isSameFault && slices.Contains(c.SameOn, f.Host)
+	}
+	return f.Code == problem.ServiceDown.Code || slices.ContainsFunc(slices.Concat(v.Causes, v.Also), tells)
 }
 
 // causeOf returns the text of a fault for the line below a headline, which names what is down.

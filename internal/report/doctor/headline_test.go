@@ -3,6 +3,7 @@ package doctor
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +45,35 @@ func TestHeadline(t *testing.T) {
 		v := Assess(s.Cluster).Verdict()
 		if got := strings.Join(append([]string{string(v.Level), v.Text, v.Next}, v.Explanation()...), "|"); !strings.HasPrefix(got, c.want) {
 			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+// The same fault of several hosts is one cause, also for mrkmctl, which gets the verdict as JSON.
+func TestEqualCausesAreOne(t *testing.T) {
+	s := newStory(t)
+	s.read("service shop web-1:unhealthy web-2:inactive web-3:inactive db-1:inactive")
+	for host, detail := range map[string]string{"web-1": "refused", "web-2": "refused", "web-3": "refused", "db-1": "timeout"} {
+		s.read("raise " + host + " check-fails alias=shop detail=" + detail)
+	}
+	s.outcome()
+	a := Assess(s.Cluster)
+	sent, err := json.Marshal(a.Verdict())
+	var v Verdict
+	if err != nil || json.Unmarshal(sent, &v) != nil {
+		t.Fatal(err, string(sent))
+	}
+	var got []string
+	for _, f := range v.Causes {
+		got = append(got, f.Cause)
+	}
+	want := []string{"the check of shop fails on web-1: refused; the same on web-2, web-3", "the check of shop fails on db-1: timeout"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, f := range a.Findings() {
+		if !v.Tells(f) {
+			t.Errorf("%q is repeated below the verdict", f.Text)
 		}
 	}
 }

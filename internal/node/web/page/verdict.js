@@ -42,10 +42,16 @@ function headline(level, text, lines, next) {
   return h('div.headline', icon(level), h('div', h('h1', { role: 'status' }, text), lines), next && copy(next, h('code', next)));
 }
 
+// tells reports whether a cause stands for a problem.
+function tells(cause, p) {
+  const isSameFault = cause.code === p.code && cause.alias === p.alias && cause.reason === p.reason;
+  return cause.text === p.text || isSameFault && (cause.same_on ?? []).includes(p.host);
+}
+
 // news is the top while clients notice a fault: what is down, then each cause with its remedy.
 function news(brief) {
   const { verdict: { level, text, since, next, causes = [] }, problems } = model.state;
-  const others = problems.filter(p => p.code !== 'service-down' && !causes.some(cause => cause.text === p.text));
+  const others = problems.filter(p => p.code !== 'service-down' && !causes.some(cause => tells(cause, p)));
   const [shown, more] = shortened('causes', causes, 2, count(causes.length - 2, 'more cause'));
   const lines = shown.map(cause => h('div.cause', h('p', h('span.quiet', 'Cause: '), cause.cause), remedy(cause)));
   return [level, headline(level, since ? `${text} for ${bounded(model.state.verdict, ['at least', 'up to', 'about'])}` : text, lines, next), more, lesser(others, brief ? 0 : 2)];
