@@ -137,8 +137,7 @@ func spansAll(silences []*miss, when span) bool {
 // addCutBeforeEnd notes that a host which lost its lease, or had to yield, served nobody since others heard it last.
 // It notices only that end, and no takeover may have the time: one can come too late, or from a host that heard nobody.
 func (s *story) addCutBeforeEnd(t *tenure) {
-	isExplained := slices.ContainsFunc(t.lapses, func(l *lapse) bool { return l.widened(heardLately).has(t.to) })
-	if t.end.Code != LeaseLost && t.end.Code != Yielded || isExplained {
+	if t.end.Code != LeaseLost && t.end.Code != Yielded {
 		return
 	}
 	from, why := t.to, t.end
@@ -151,7 +150,11 @@ func (s *story) addCutBeforeEnd(t *tenure) {
 			why = Reason{Code: Unheard, Node: t.node, Other: cuts[0].by}
 		}
 	}
-	if from.Before(t.to) {
+	explainsAll := func(l *lapse) bool {
+		around := l.widened(heardLately)
+		return around.has(from) && around.has(t.to)
+	}
+	if from.Before(t.to) && !slices.ContainsFunc(t.lapses, explainsAll) {
 		t.lapses = append(t.lapses, &lapse{span{from, forever}, why})
 	}
 }
