@@ -149,9 +149,10 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 		all = append(all, t.haltIncidents()...)
 		all = append(all, t.lostNames()...)
 	}
-	for _, trouble := range troubles {
+	untold := selected(troubles, func(o *trouble) bool { return !o.told && !t.isRecorded(o) && !o.to.Before(t.asked) })
+	for _, trouble := range t.joinTroubles(untold, flapping) {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
-		if !trouble.told && !t.isRecorded(trouble) && !ofOther && slices.ContainsFunc(trouble.hosts, has) {
+		if !ofOther && slices.ContainsFunc(trouble.hosts, has) {
 			in := troubleIncident(trouble, stories)
 			in.Unsure = in.Unsure || trouble.MayHarm && (p.Alias == "" || trouble.Alias == p.Alias)
 			all = append(all, in)

@@ -35,6 +35,7 @@ type trouble struct {
 }
 
 // troubles returns them, the oldest first. One that follows from another is left out.
+// A problem that returns is another trouble: its error can differ, and it explains nothing in between.
 func (t *timeline) troubles(stories []*story) (all []*trouble) {
 	var raised []*trouble
 	for _, events := range t.events {
@@ -51,25 +52,34 @@ func (t *timeline) troubles(stories []*story) (all []*trouble) {
 	}
 	own := selected(raised, func(p *trouble) bool { return !slices.ContainsFunc(causes[p.Code], p.followsFrom) })
 	t.centrePaths(own)
-	for _, p := range own {
-		same := last(all, p.isPartOf)
+	all = t.joinTroubles(own, lookInterval)
+	for _, p := range all {
+		t.conclude(p, raised, stories)
+	}
+	return all
+}
+
+// joinTroubles makes one of the troubles that are the same fault, and return within a pause.
+func (t *timeline) joinTroubles(troubles []*trouble, pause time.Duration) (all []*trouble) {
+	for _, p := range troubles {
+		same := last(all, func(o *trouble) bool { return p.isPartOf(o, pause) })
 		if same == nil {
 			all = append(all, p)
 			continue
 		}
 		if p.from.After(same.to) {
-			same.times++
+			same.times += p.times
 		} else {
 			same.events = append(same.events, p.events...)
+		}
+		if p.to.After(same.to) {
+			same.again = p.again
 		}
 		same.resolved = latest(same.resolved, p.resolved)
 		if same.span = same.join(p.span); p.Code != "" {
 			same.hosts, same.Peers = union(same.hosts, p.hosts), union(same.Peers, p.Peers)
 			same.text = t.wordsOf(same).Text()
 		}
-	}
-	for _, p := range all {
-		t.conclude(p, raised, stories)
 	}
 	return all
 }
@@ -159,15 +169,15 @@ func (p *trouble) followsFrom(o *trouble) bool {
 
 // isPartOf reports whether an earlier trouble is the same fault: once more on the same host, on
 // another host that shares it, or on a path to the same host or from it.
-func (p *trouble) isPartOf(o *trouble) bool {
+func (p *trouble) isPartOf(o *trouble, pause time.Duration) bool {
 	ownHost, meanwhile := slices.Contains(o.hosts, p.hosts[0]), o.widened(calm).has(p.from)
 	switch {
 	case p.Code == "" || p.Code != o.Code:
-		return ownHost && p.text == o.text && p.from.Sub(o.to) < flapping
+		return ownHost && p.text == o.text && p.from.Sub(o.to) < pause
 	case !slices.Equal(p.Faults.Codes(), o.Faults.Codes()):
 		return false
 	case p.Key() == o.Key() && ownHost:
-		return p.from.Sub(o.to) < flapping
+		return p.from.Sub(o.to) < pause
 	case p.Spread == problem.Path:
 		return meanwhile && (slices.Equal(p.Peers, o.Peers) && !p.hasEqualEnds() || ownHost && len(o.hosts) == 1)
 	}
