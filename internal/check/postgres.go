@@ -75,7 +75,7 @@ func startPostgresTLS(conn *limitedConn) (net.Conn, error) {
 	}
 	// The response is one byte. More must not be accepted: it would be read as if it had
 	// been encrypted.
-	response := make([]byte, 80)
+	response := make([]byte, 256)
 	n, err := conn.Read(response)
 	if err != nil {
 		return nil, err
@@ -89,6 +89,10 @@ func startPostgresTLS(conn *limitedConn) (net.Conn, error) {
 		return secure, nil
 	case "N":
 		return conn, nil
+	}
+	// A postmaster that cannot start a process says so at once, as plain text.
+	if text, isError := bytes.CutPrefix(response[:n], []byte("E")); isError && bytes.HasSuffix(text, []byte("\n\x00")) {
+		return nil, fmt.Errorf("the server refuses the connection: %s", excerpt(bytes.TrimRight(text, "\n\x00")))
 	}
 	return nil, fmt.Errorf("the response is not from a PostgreSQL server: %s", excerpt(response[:n]))
 }

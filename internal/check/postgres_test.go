@@ -143,6 +143,7 @@ func TestPostgresResponses(t *testing.T) {
 		"short row":           {[]string{"N", start, one[:len(one)-12] + message('D', "\x00\x09") + done}, true, "receive message failed"},
 		"without end":         {[]string{"N", start, strings.Repeat(message('N', "M"+strings.Repeat("x", 10_000)+"\x00\x00"), 30)}, true, "the server sent more than 262144 bytes"},
 		"http":                {[]string{"HTTP/1.1 400 Bad Request\r\n\r\n"}, true, notPostgres + `"HTTP/1.1 400 Bad Request\r\n\r\n"`},
+		"no process":          {[]string{"Ecould not fork\n\x00"}, true, `the server refuses the connection: "could not fork"`},
 		"ssh":                 {[]string{"SSH-2.0-OpenSSH_9.2p1\r\n"}, true, notPostgres + `"SSH-2.0`},
 	} {
 		t.Run(name, func(t *testing.T) {

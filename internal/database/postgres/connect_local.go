@@ -98,6 +98,8 @@ func (lc *localConnector) login(ctx context.Context, p postmaster, name, databas
 		err = refused
 	} else if failed, ok := errors.AsType[*net.OpError](err); ok && isDialFailure(failed) {
 		err = failed
+	} else if isForkFailure(err) {
+		err = errNoProcess
 	}
 	if err == nil && !c.isSuperuser() {
 		c.close()

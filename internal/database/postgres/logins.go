@@ -26,8 +26,8 @@ func (s *Server) TestLogin(ctx context.Context) (isLogged bool, err error) {
 			defer c.close()
 			return i > 0 || !c.is(ctx, logsNoSessions), nil // a refusal is logged, too
 		}
-		if isForkFailure(err) {
-			return true, database.Refusal{Words: "it cannot start a process for the connection"}
+		if errors.Is(err, errNoProcess) {
+			return true, database.Refusal{Words: errNoProcess.Error()}
 		}
 		refused, ok := errors.AsType[*pgconn.PgError](err)
 		if !ok || !concernsAllClients(refused) {
@@ -40,6 +40,8 @@ func (s *Server) TestLogin(ctx context.Context) (isLogged bool, err error) {
 
 // logsNoSessions is a condition about the server. Since version 18, log_connections is a list.
 const logsNoSessions = `current_setting('log_connections') IN ('off', '') AND current_setting('log_disconnections') = 'off'`
+
+var errNoProcess = errors.New("it cannot start a process for the connection")
 
 // isForkFailure reports whether the postmaster could not start a backend. It says so in an old
 // protocol, whose text begins where the length of a message is expected.
