@@ -23,6 +23,8 @@ const (
 	pollInterval = testInterval / 2
 	// pollTimeout is how long the replies to one round of polls may take.
 	pollTimeout = testInterval - pollInterval/4
+	// promptReplies is how long the results of testers wait for the reply of a slow or silent one.
+	promptReplies = pollInterval / 4
 )
 
 // Options are what an observer needs.
@@ -198,19 +200,29 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 	return plan, isUrgent
 }
 
-// pollAll polls all testers at once. Each gets one request at a time.
+// pollAll polls all testers at once. Each gets one request at a time. If one is late, the replies
+// of the others are judged meanwhile.
 func (o *Observer) pollAll(ctx context.Context, plan map[netip.Addr]map[string]question, begin bool) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	var polling sync.WaitGroup
+	ended := make(chan struct{})
 	for tester, questions := range plan {
-		polling.Go(func() {
+		go func() {
 			for _, part := range (poll{Aliases: questions, Begin: begin}).split() {
 				o.poll(ctx, tester, part)
 			}
-		})
+			ended <- struct{}{}
+		}()
 	}
-	polling.Wait()
+	overdue := time.After(promptReplies)
+	for polling := len(plan); polling > 0; {
+		select {
+		case <-ended:
+			polling--
+		case <-overdue:
+			o.judge()
+		}
+	}
 }
 
 // poll sends one request to a tester, and notes its reply.
