@@ -33,6 +33,7 @@ type mishapKind struct {
 	reach        mishapReach
 	silent       bool // its host does not vote or promise meanwhile
 	stopsDaemon  bool // the daemon of its host, or of all, does not run meanwhile
+	endsDaemon   bool // a new daemon follows, which knows no heartbeats
 	holdsAliases bool // no host takes over meanwhile
 	stopsHost    bool // nor do its addresses stay
 	doubtful     bool // the daemons see it, and cannot prove that it stops all clients
@@ -47,10 +48,10 @@ func (k mishapKind) clashesWith(m *mishap) bool {
 }
 
 var mishapKinds = []mishapKind{
-	{name: "host loses power", cause: losePower, stopsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
+	{name: "host loses power", cause: losePower, stopsDaemon: true, endsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
 	{name: "all hosts lose power", cause: loseAllPower, stopsDaemon: true, stopsHost: true, reach: reachesAllHosts, network: true, alone: true},
-	{name: "daemon is killed", cause: killAndStart, stopsDaemon: true, reach: reachesHost, silent: true},
-	{name: "daemon is stopped", cause: stopAndStart, stopsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
+	{name: "daemon is killed", cause: killAndStart, stopsDaemon: true, endsDaemon: true, reach: reachesHost, silent: true},
+	{name: "daemon is stopped", cause: stopAndStart, stopsDaemon: true, endsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
 	{name: "daemon restarts", cause: restartInPlace, silent: true},
 	{name: "daemon freezes", cause: freezeDaemon, stopsDaemon: true, reach: reachesHost, silent: true},
 	{name: "daemon starves", cause: starveDaemon, stopsDaemon: true, reach: reachesHost, silent: true},

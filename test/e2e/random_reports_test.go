@@ -95,15 +95,19 @@ func (m *mishap) overlaps(o *mishap) bool { return o.began.Before(m.ended) && o.
 const takeoverAfter = 3 * time.Second
 
 // isCutWithoutTakeover reports whether only a takeover would have recorded a cut, and the cut was too short for
-// one, or a freeze could prevent it. If the next host falls silent, too, the one after it waits anew. The manual states this limit.
+// one, or a freeze could prevent it. If the next host falls silent, too, the one after it waits anew. If its daemon
+// starts, it has never heard the active host, and waits for gossip. The manual states this limit.
 func (m *mishap) isCutWithoutTakeover(alias string, all []*mishap) bool {
-	prevents := func(o *mishap) bool { return o.holdsAliases && o.overlaps(m) }
+	due := m.began.Add(takeoverAfter)
+	prevents := func(o *mishap) bool {
+		startsUnaware := o.endsDaemon && m.silencesStandby(o, alias) && o.ended.Before(due)
+		return o.holdsAliases && o.overlaps(m) || startsUnaware
+	}
 	putsOff := func(o *mishap) bool {
-		due := m.began.Add(takeoverAfter)
 		return m.silencesStandby(o, alias) && o.began.Before(due) && o.ended.After(due) && m.ended.Sub(o.began) < takeoverAfter
 	}
-	isFrozen := m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
-	return m.network && !m.doubtful && (m.ended.Sub(m.began) < takeoverAfter || isFrozen || slices.ContainsFunc(all, putsOff))
+	isPrevented := m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
+	return m.network && !m.doubtful && (m.ended.Sub(m.began) < takeoverAfter || isPrevented || slices.ContainsFunc(all, putsOff))
 }
 
 // silencesStandby reports whether another fault silences another host of an alias during this one.
