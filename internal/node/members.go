@@ -20,7 +20,7 @@ type stray struct {
 // maxLoggedStrays bounds the memory for what was logged.
 const maxLoggedStrays = 1000
 
-// followMembers records which nodes come and go, and logs each stray once, until ctx is done.
+// followMembers records which nodes and services come and go, and logs each stray once, until ctx is done.
 func (c *Core) followMembers(ctx context.Context) error {
 	events := map[catalog.Status]journal.Event{
 		catalog.Alive: journal.Joined, catalog.Dead: journal.Lost, catalog.Left: journal.Left, catalog.Removed: journal.Removed,
@@ -59,6 +59,7 @@ func (c *Core) followMembers(ctx context.Context) error {
 				}
 			}
 		}
+		c.statics.NoteTable(before, view)
 		before = view
 	}
 }

@@ -78,10 +78,9 @@ func losses(before, after *Names) (all []Loss) {
 	return slices.DeleteFunc(all, func(l Loss) bool { return l.Names == nil })
 }
 
-// lostNames are those of the large losses. The DNS server reads them without a lock, so they are replaced as a whole.
+// lostNames are those of the watched losses. The DNS server reads them without a lock, so they are replaced as a whole.
 type lostNames struct {
-	suffix string // the domain after a dot
-	losses []*largeLoss
+	losses []*watchedLoss
 	names  map[string]lostName
 	// former has the names of the table with a domain that a reload has taken away. See [Files.noteDomain].
 	former map[string]lostName
@@ -89,23 +88,35 @@ type lostNames struct {
 
 // lostName is one of the names of a loss.
 type lostName struct {
-	loss  *largeLoss
+	loss  *watchedLoss
 	index int32
 }
 
-// largeLoss is the loss of more than half of the names of a source, or of the domain.
-type largeLoss struct {
+// watchedLoss is the loss of more than half of the names of a source, of the domain, or of a service.
+type watchedLoss struct {
 	Loss
 	at       time.Time
 	isDomain bool // Source is the former domain, and Names are those of the table
 	// asked is how long after the loss a client asked last, and askedFor the index of that name. 0: none has asked.
 	asked    atomic.Int64
 	askedFor atomic.Int32
+	// firstAsked is like asked, for the first query after a pause of missedFor.
+	firstAsked atomic.Int64
 }
+
+// isMissed reports whether clients still ask for its names.
+func (l *watchedLoss) isMissed() bool {
+	asked, age := time.Duration(l.asked.Load()), time.Since(l.at)
+	return asked > 0 && age-asked < missedFor && age < rememberFor
+}
+
+// missedSince returns when clients began to ask.
+func (l *watchedLoss) missedSince() time.Time { return l.at.Add(time.Duration(l.firstAsked.Load())) }
 
 // noteLosses tells what a change has taken away, and remembers the large losses. domain is the one before it. Callers hold mu.
 func (s *Files) noteLosses(before, after *Names, domain string) {
-	next := &lostNames{suffix: "." + s.cfg.Domain, names: map[string]lostName{}, former: map[string]lostName{}}
+	s.inUse.Store(s.cfg)
+	next := &lostNames{names: map[string]lostName{}, former: map[string]lostName{}}
 	if earlier := s.lost.Load(); earlier != nil {
 		next.names, next.former = maps.Clone(earlier.names), maps.Clone(earlier.former)
 		for n := range after.All() {
@@ -122,7 +133,7 @@ func (s *Files) noteLosses(before, after *Names, domain string) {
 		if 2*len(l.Names) <= l.Had {
 			continue
 		}
-		large := &largeLoss{Loss: l, at: time.Now()}
+		large := &watchedLoss{Loss: l, at: time.Now()}
 		for i, name := range l.Names {
 			next.names[name] = lostName{large, int32(i)}
 		}
@@ -150,7 +161,7 @@ func (s *Files) noteDomain(former map[string]lostName, before string) {
 	if before == "" || before == s.cfg.Domain || s.Table == nil {
 		return
 	}
-	loss := &largeLoss{Loss: Loss{Source: before}, at: time.Now(), isDomain: true}
+	loss := &watchedLoss{Loss: Loss{Source: before}, at: time.Now(), isDomain: true}
 	for n := range s.Table().Names() {
 		if name := n.Name(); s.cfg.Names.Match(name) {
 			former[name+"."+before] = lostName{loss, int32(len(loss.Names))}
@@ -162,18 +173,20 @@ func (s *Files) noteDomain(former map[string]lostName, before string) {
 
 // NoteUnresolved takes a question in wire form for which a client got an error. It neither blocks nor allocates.
 func (s *Files) NoteUnresolved(question []byte) {
-	if lost := s.lost.Load(); lost != nil {
-		lost.note(question)
+	for _, lost := range [...]*lostNames{s.lost.Load(), s.services.Load()} {
+		if lost != nil {
+			lost.note(question, s.inUse.Load().Domain)
+		}
 	}
 }
 
-func (l *lostNames) note(question []byte) {
+func (l *lostNames) note(question []byte, domain string) {
 	var buf [maxName]byte
 	name := textOf(question, &buf)
 	if n, isLost := l.former[string(name)]; isLost {
 		n.noteAsked()
 	}
-	if bare := len(name) - len(l.suffix); bare > 0 && string(name[bare:]) == l.suffix {
+	if bare := len(name) - len(domain) - 1; bare > 0 && name[bare] == '.' && string(name[bare+1:]) == domain {
 		name = name[:bare]
 	}
 	if n, isLost := l.names[string(name)]; isLost {
@@ -183,7 +196,11 @@ func (l *lostNames) note(question []byte) {
 
 func (n lostName) noteAsked() {
 	n.loss.askedFor.Store(n.index)
-	n.loss.asked.Store(max(1, int64(time.Since(n.loss.at))))
+	now := max(1, int64(time.Since(n.loss.at)))
+	if last := n.loss.asked.Load(); last == 0 || now-last >= int64(missedFor) {
+		n.loss.firstAsked.Store(now)
+	}
+	n.loss.asked.Store(now)
 }
 
 // textOf returns the name of a question in lower case and without the final dot; nil if it is malformed.
@@ -214,8 +231,7 @@ func (s *Files) Missed(table *catalog.View) (all []problem.Problem) {
 		return nil
 	}
 	for _, l := range lost.losses {
-		asked, age, name := time.Duration(l.asked.Load()), time.Since(l.at), l.Names[l.askedFor.Load()]
-		isMissed := asked > 0 && age-asked < missedFor && age < rememberFor
+		isMissed, name := l.isMissed(), l.Names[l.askedFor.Load()]
 		row := problem.NamesLost
 		if l.isDomain {
 			row, name = problem.DomainLost, name+"."+l.Source

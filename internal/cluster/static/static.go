@@ -1,5 +1,5 @@
 // Package static follows the static names: those of machines that run no daemon, from the configuration and
-// from hosts files.
+// from hosts files. It also notices clients that ask for lost names, whether static or of a service.
 package static
 
 import (
@@ -38,6 +38,8 @@ type Files struct {
 	filesChanged wake.Signal
 	raised       problem.Set                                 // apart from mu, which is held while a file is read
 	lost         atomic.Pointer[lostNames]                   // nil: none
+	services     atomic.Pointer[lostNames]                   // see NoteTable; nil: none
+	inUse        atomic.Pointer[config.Config]               // cfg, for readers that cannot wait for mu
 	gone         atomic.Pointer[map[string]problem.GoneName] // see noteGone
 	present      atomic.Pointer[Names]
 	joined       atomic.Pointer[joined]
@@ -122,6 +124,7 @@ func (t *Names) Len() (n int) {
 func New(cfg *config.Config, log *slog.Logger, publish func(*Names)) *Files {
 	s := &Files{log: log, publish: publish, filesChanged: wake.New()}
 	s.use(cfg)
+	s.inUse.Store(cfg)
 	s.present.Store(s.Names())
 	return s
 }

@@ -3,6 +3,8 @@ package problem
 import (
 	"net/netip"
 	"time"
+
+	"murakumo/internal/lib/shell"
 )
 
 // This file has the rows about DNS and the load balancer.
@@ -107,6 +109,12 @@ var (
 		Title: "clients ask {host} for names in its former domain {source}", Reason: "a reload has changed domain, so {name} does not resolve",
 		Remedy: "Set domain: {source} in the file there again, and reload. " +
 			"If the change was intended, correct these clients. This warning ends a minute after their last query, and a day after the change at the latest.",
+	})
+	ServiceLost = Define[LostService](Row{
+		Code: "service-name-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
+		Title: "clients ask {host} for {service}, which no longer resolves", Reason: "the last host of that service has removed or renamed it",
+		Remedy: "Restore the alias {service} in the files of its hosts, and reload. To see what happened: mrkmctl why {service} --since 24h. " +
+			"If the change was intended, correct these clients. This warning then ends a minute after their last query, and a day after the change at the latest.",
 	})
 	StaticGone = Define[GoneName](Row{
 		Code: "static-name-gone", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared,
@@ -373,6 +381,11 @@ type (
 	LostNames struct {
 		Source, Name string
 		Lost, Had    int
+	}
+	// LostService is a service that has left the table. It is no Alias: it has no state any more, so the problem degrades the resolver.
+	LostService struct {
+		Service shell.Trusted
+		Since   time.Time
 	}
 	// GoneName is a static name, and the Source that has lost it.
 	GoneName struct{ Alias, Source string }

@@ -80,10 +80,12 @@ func (c *Commands) host(name string, address netip.Addr) (why.Subject, bool) {
 
 // unknown returns the error for a text that [Commands.lookup] does not know.
 func (c *Commands) unknown(ctx context.Context, text string) error {
-	a := c.Assess(ctx)
+	a, name := c.Assess(ctx), c.bare(catalog.LowerName(text))
 	for _, f := range a.Findings() {
-		if f.Code == problem.Deleted.Code && f.Alias == c.bare(catalog.LowerName(text)) {
-			return control.Errorf(control.NotFound, "no host serves %s: %s. %s", f.Alias, f.Text, f.Remedy)
+		isDeleted := f.Code == problem.Deleted.Code && f.Alias == name
+		isLost := f.Code == problem.ServiceLost.Code && f.Arguments["service"] == name
+		if isDeleted || isLost {
+			return control.Errorf(control.NotFound, "no host serves %s: %s. %s", name, f.Text, f.Remedy)
 		}
 	}
 	var hosts []string

@@ -111,12 +111,18 @@ func (a Assessment) Away() (names []string) {
 	return names
 }
 
-// deletedEverywhere notes the deletions that have left a name without a host.
+// deletedEverywhere notes the deletions that have left a name without a host. That clients miss
+// such a name is no second finding.
 func (x *search) deletedEverywhere() {
+	ended := map[string]bool{}
 	for _, f := range x.found {
 		isPublished := func(s roster.Service) bool { return s.Name == f.Alias && len(s.Candidates) > 0 }
 		f.endsName = f.Code == problem.Deleted.Code && !slices.ContainsFunc(x.Services, isPublished)
+		if f.endsName {
+			ended[f.Alias] = true
+		}
 	}
+	x.found = slices.DeleteFunc(x.found, func(f *fault) bool { return f.Code == problem.ServiceLost.Code && ended[f.Arguments["service"]] })
 }
 
 // ownExplains reports whether the host that looks has a problem from which another one follows.
