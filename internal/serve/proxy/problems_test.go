@@ -255,6 +255,24 @@ func TestCheckMayBeWrong(t *testing.T) {
 	}
 }
 
+// TestHeaderMayBeUnexpected: a backend that does not expect the PROXY header takes it for a wrong request.
+func TestHeaderMayBeUnexpected(t *testing.T) {
+	badRequest := errors.New("status 400")
+	for _, c := range []struct {
+		version int
+		failure error
+		want    bool
+	}{{1, badRequest, true}, {0, badRequest, false}, {1, syscall.ECONNREFUSED, false}} {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1, SendProxy: c.version}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1))
+		s.pool.SetHealth(s.pool.Backends()[0], c.failure)
+		if got := s.problems()[0].Words("a", "").Remedy; strings.Contains(got, "send-proxy") != c.want {
+			t.Errorf("%+v: the remedy is %q", c, got)
+		}
+	}
+}
+
 // TestBackendNotReady: a server that says that it starts needs no repair, and neither does the check.
 func TestBackendNotReady(t *testing.T) {
 	const starts = "SFATAL\x00C57P03\x00Mthe database system is starting up\x00\x00"

@@ -116,6 +116,9 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 			}
 			repair += fmt.Sprintf(" If it is only slow, and clients wait longer than %v, raise %s and reload.", limit, key)
 		}
+		if v.cfg.SendProxy != 0 && b.rejectsCheck(state) {
+			repair += " The listener has send-proxy, so the backend has to expect a PROXY header."
+		}
 		if state.Status == "failing" && !state.Checked {
 			repair += " It is tried again within a minute."
 		}
@@ -290,6 +293,11 @@ func repairOf(b *Backend, state State) string {
 			"a wrong path, password or token also fails on a backend that works.", b.Addr)
 	}
 	return fmt.Sprintf("Repair the backend %v, or the firewall on the way to it.", b.Addr)
+}
+
+// rejectsCheck reports whether a backend accepts connections at its own port, and fails the check there.
+func (b *Backend) rejectsCheck(state State) bool {
+	return state.Status == "unhealthy" && checkMayBeWrong(state.failure) && !b.elsewhere(state.failure).IsValid()
 }
 
 // hasOtherRole reports whether a check has found a replica in place of a primary, or the reverse. That is no fault of the backend.
