@@ -14,6 +14,9 @@ import (
 // This file says how a trouble has ended. A host also stops to see a problem if it becomes another
 // one, if the service leaves, or if the other end is away. None of that is a repair.
 
+// sameLook is how far apart a journal can have two things that happened at once.
+const sameLook = lookInterval + time.Second
+
 // conclude notes in a trouble whether it is resolved, and otherwise what to do. raised are all troubles.
 func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
 	remedy := withoutStop(p.remedy)
@@ -36,11 +39,13 @@ func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
 // sequel returns what has ended a trouble, or may have, if that is no repair; else "".
 func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	at := t.clock(p.to)
+	around := span{p.to, p.to}.widened(sameLook)
+	following := begunIn(raised, around)
 	isWorse := func(o *trouble) bool { return p.turnsInto(o) && o.Harm() > p.Harm() }
-	if worse := last(raised, isWorse); worse != nil {
+	if worse := last(following, isWorse); worse != nil {
 		return "At " + at + " it became worse: " + worse.text
 	}
-	if next := last(raised, p.turnsInto); next != nil {
+	if next := last(following, p.turnsInto); next != nil {
 		return "It ended at " + at + ", and another problem began: " + next.text
 	}
 	isThere := func(peer netip.Addr) bool { return !t.wasAway(peer, p.hosts, p.to) }
@@ -50,22 +55,32 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	if p.Alias == "" {
 		return ""
 	}
-	own := selected(during(t.events[p.Alias], span{to: p.to}), func(e *Event) bool { return slices.Contains(p.hosts, e.Node) })
-	if e := last(own, isHealth); e != nil && e.is(journal.Unhealthy) {
-		then := last(own, func(l *Event) bool { return l.Node == e.Node && l.is(journal.Unhealthy, journal.StillUnhealthy) })
+	isOwn := func(e *Event) bool { return slices.Contains(p.hosts, e.Node) }
+	before := during(t.events[p.Alias], span{to: p.to})
+	if e := last(before, func(e *Event) bool { return isHealth(e) && isOwn(e) }); e != nil && e.is(journal.Unhealthy) {
+		then := last(before, func(l *Event) bool { return l.Node == e.Node && l.is(journal.Unhealthy, journal.StillUnhealthy) })
 		return with("It was no longer seen at "+at+", but the health check on "+e.Name+" failed then", then.Entry.Error)
 	}
-	isRelease := func(e *Event) bool { return e.is(journal.Inactive) && p.endsAround(e.Time) }
-	if e := last(own, isRelease); e != nil {
+	justBefore := selected(during(before, around), isOwn)
+	if e := last(justBefore, func(e *Event) bool { return e.is(journal.Inactive) }); e != nil {
 		return "It was no longer seen at " + at + ", but " + e.Name + " had just released the service"
 	}
-	if e := last(own, func(e *Event) bool { return e.isTakeover() && p.endsAround(e.Time) }); e != nil && p.Code == problem.Unready.Code {
+	if e := last(justBefore, (*Event).isTakeover); e != nil && p.Code == problem.Unready.Code {
 		return "It was no longer seen at " + at + ", but " + e.Name + " had just taken over"
 	}
 	if p.Code == problem.StillUnreached.Code {
 		return "It ended at " + at + ": a test had succeeded, or no host could test any more"
 	}
 	return ""
+}
+
+// begunIn returns those of sorted troubles that began in a span, with both of its ends.
+func begunIn(troubles []*trouble, s span) []*trouble {
+	index := func(t time.Time) int {
+		i, _ := slices.BinarySearchFunc(troubles, t, func(p *trouble, t time.Time) int { return p.from.Compare(t) })
+		return i
+	}
+	return troubles[index(s.from):index(s.to.Add(1))]
 }
 
 // lostPrimary is like sequel, for a trouble of a database that ended without a primary, or with the
@@ -90,7 +105,7 @@ func (t *timeline) lostPrimary(p *trouble, stories []*story) string {
 
 // endsAround reports whether the look that has ended a trouble is the first one before or after a time.
 func (p *trouble) endsAround(at time.Time) bool {
-	return at.Sub(p.to).Abs() <= lookInterval+time.Second
+	return at.Sub(p.to).Abs() <= sameLook
 }
 
 // turnsInto reports whether a trouble ended as another one of the same kind began about the same thing.

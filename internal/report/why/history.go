@@ -149,8 +149,7 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 		all = append(all, t.haltIncidents()...)
 		all = append(all, t.lostNames()...)
 	}
-	untold := selected(troubles, func(o *trouble) bool { return !o.told && !t.isRecorded(o) && !o.to.Before(t.asked) })
-	for _, trouble := range t.joinTroubles(untold, flapping) {
+	for _, trouble := range t.untold(troubles) {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
 		if !ofOther && slices.ContainsFunc(trouble.hosts, has) {
 			in := troubleIncident(trouble, stories)

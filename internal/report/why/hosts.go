@@ -59,12 +59,24 @@ func (t *timeline) troubles(stories []*story) (all []*trouble) {
 	return all
 }
 
+// untold returns the troubles that no incident has, each with its returns.
+func (t *timeline) untold(troubles []*trouble) []*trouble {
+	asked := selected(troubles, func(p *trouble) bool { return !p.to.Before(t.asked) })
+	for _, p := range asked {
+		p.told = p.told || t.isRecorded(p)
+	}
+	return selected(t.joinTroubles(asked, flapping), func(p *trouble) bool { return !p.told })
+}
+
 // joinTroubles makes one of the troubles that are the same fault, and return within a pause.
 func (t *timeline) joinTroubles(troubles []*trouble, pause time.Duration) (all []*trouble) {
+	var recent []*trouble
 	for _, p := range troubles {
-		same := last(all, func(o *trouble) bool { return p.isPartOf(o, pause) })
-		if same == nil {
+		recent = slices.DeleteFunc(recent, func(o *trouble) bool { return p.from.Sub(o.to) > max(pause, calm) })
+		same := last(recent, func(o *trouble) bool { return p.isPartOf(o, pause) })
+		if same == nil || same.told != p.told {
 			all = append(all, p)
+			recent = append(recent, p)
 			continue
 		}
 		if p.from.After(same.to) {
@@ -177,12 +189,15 @@ func (p *trouble) isPartOf(o *trouble, pause time.Duration) bool {
 	case !slices.Equal(p.Faults.Codes(), o.Faults.Codes()):
 		return false
 	case p.Key() == o.Key() && ownHost:
-		return p.from.Sub(o.to) < pause
+		return p.from.Sub(o.to) < pause && p.errorKey() == o.errorKey()
 	case p.Spread == problem.Path:
 		return meanwhile && (slices.Equal(p.Peers, o.Peers) && !p.hasEqualEnds() || ownHost && len(o.hosts) == 1)
 	}
 	return p.Spread == problem.Shared && meanwhile && p.Key() == o.Key()
 }
+
+// errorKey is equal for reasons that differ only in what changes with each attempt.
+func (p *trouble) errorKey() string { return journal.ErrorKey(p.Words("", "").Reason) }
 
 func union(a, b []netip.Addr) []netip.Addr {
 	return slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(a, b)), netip.Addr.Compare))

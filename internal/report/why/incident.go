@@ -143,7 +143,10 @@ func (s *story) because(in *Incident, reasons ...Reason) {
 
 func (in *Incident) add(reasons ...Reason) {
 	for _, r := range reasons {
-		if !slices.ContainsFunc(in.Reasons, r.isLike) && len(in.Reasons) < maxReasons {
+		switch i := slices.IndexFunc(in.Reasons, r.isLike); {
+		case i >= 0 && r.Code == Meanwhile && r.Time.After(in.Reasons[i].Time): // it has returned, so its earlier end was no repair
+			in.Reasons[i].again = r.again
+		case i < 0 && len(in.Reasons) < maxReasons:
 			in.Reasons = append(in.Reasons, r)
 		}
 	}
@@ -210,7 +213,7 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		repeats := in.Reasons[0].Code == LinkDown && p.Effect == problem.Stops && slices.Contains(p.hosts, in.node)
 		switch same := slices.IndexFunc(in.Reasons, func(r Reason) bool { return r.Detail == p.text }); {
 		case ownView, repeats:
-		case same >= 0:
+		case same >= 0 && in.Reasons[same].Code != Meanwhile:
 			in.Reasons[same].again = cmp.Or(in.Reasons[same].again, p.again)
 		case p.Code == problem.NoVoters.Code && nameVoters(in.Reasons, p):
 		case p.Code == problem.Undelivered.Code && in.hasReason(CloudDeclined):
