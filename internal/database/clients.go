@@ -144,9 +144,12 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 }
 
 // mayRefill reports whether the queue before a lock has only become short. Clients that have given
-// up were not served, so that neither ends an outage nor proves one.
+// up were not served, so that ends no outage. Until one is proved, no client may work beside the queue.
 func (c Congestion) mayRefill() bool {
-	return !c.stuck.since.IsZero() && c.Clients.halfWait() && c.polledAt.Sub(c.crowdedAt) < queueRefills
+	if c.stuck.since.IsZero() || c.polledAt.Sub(c.crowdedAt) >= queueRefills {
+		return false
+	}
+	return c.Clients.halfWait() && (c.isStuck() || c.Clients.Waiting >= c.Clients.Active)
 }
 
 // isStuck reports whether a lock has stopped all clients for more than a busy moment.

@@ -41,6 +41,7 @@ func TestCongestion(t *testing.T) {
 		"clients give up as fast as they come":   {[]Clients{contended, twoLeft, contended, twoLeft, twoLeft, contended, calm}, false, "..LLLL."},
 		"the same beside commits":                {[]Clients{contended, twoLeft, contended, twoLeft}, true, "...."},
 		"one long queue proves nothing":          {[]Clients{twoLeft, twoLeft, contended, twoLeft, twoLeft, twoLeft}, false, "......"},
+		"two busy moments, and work in between":  {[]Clients{contended, oneWaits, oneWaits, contended, oneWaits}, false, "....."},
 		"most clients get on again":              {[]Clients{queued, queued, queued, readers}, false, "..L."},
 		"the queue stays short":                  {append([]Clients{queued, queued, queued}, slices.Repeat([]Clients{twoLeft}, 10)...), false, "..LLLLLLLLLL."},
 		"a free connection does not end it":      {[]Clients{busy, calm, busy, calm, calm}, true, "rrrr."},

@@ -102,7 +102,7 @@ func (p Problem) goesOnAs(other Problem) bool {
 	}
 	isMorePrecise := p.Flickers && slices.Contains(other.Explains, p.Code)
 	hasSameCause := p.Faults.Any() && other.Host == p.Host && other.Faults.Reasons() == p.Faults.Reasons()
-	return isMorePrecise || hasSameCause
+	return isMorePrecise || hasSameCause && other.Severity >= Warning
 }
 
 // with returns the visits after a look that has found the problem.

@@ -57,11 +57,14 @@ func TestLastingCauseIsNoPause(t *testing.T) {
 		return Problem{Row: Row{Code: code, Severity: Warning, Clients: harm}, Alias: "db", Faults: Faults{{Code: "invalid-file", Reason: reason}}}
 	}
 	asReplica := because("unready", Harmless, "line 7 is wrong")
+	hint := because("hint", Harmless, "line 7 is wrong")
+	hint.Severity = Info
 	for name, test := range map[string]struct {
 		between Problem
 		want    int
 	}{
 		"one cause":                {because("mistake", Harmless, "line 7 is wrong"), 0},
+		"no warning in between":    {hint, 1},
 		"two causes":               {because("mistake", Harmless, "line 9 is wrong"), 2},
 		"clients meet it at times": {because("refuses", AllClients, "line 7 is wrong"), 1},
 	} {
