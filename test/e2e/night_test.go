@@ -60,7 +60,7 @@ var incidents = []incident{
 			return all(n.serve(0, "web", nil), n.serve(1, "web", nil), n.serve(2, "web", nil))
 		}, alias: "web", down: "web",
 		page: "web is DOWN: the check of web fails on server-0 … " + refused + " … mrkmctl check web", // it is active on server-01, if that finds out last
-		why:  "Repair the service on server-01 … Repair the service on server-02 … Repair the service on server-03",
+		why:  "; the same on server-0 … , server-0 … Repair the service on server-0",
 	},
 	{
 		name: "forgotten drain", cause: func(t *testing.T, n *night) func() {

@@ -90,6 +90,9 @@ func distinctCauses(findings []Finding) (causes []Finding) {
 	for i, c := range causes {
 		if c.SameOn != nil {
 			causes[i].Cause += "; the same on " + listHosts(c.SameOn)
+			if c.Remedy != c.anyHost.Remedy { // it names only the first host, and can end with a command
+				causes[i].Remedy = "This applies to " + listHosts(c.SameOn) + ", too. " + c.Remedy
+			}
 		}
 	}
 	return causes

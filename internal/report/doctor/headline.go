@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -217,7 +218,7 @@ func (v Verdict) Explanation() (lines []string) {
 // Tells reports whether a finding is in the explanation, or only repeats the headline.
 func (v Verdict) Tells(f Finding) bool {
 	tells := func(c Finding) bool {
-		isSameFault := c.Code == f.Code && c.Alias == f.Alias && c.Reason == f.Reason
+		isSameFault := c.Code == f.Code && c.Alias == f.Alias && maps.Equal(c.Arguments, f.Arguments)
 		return c.Text == f.Text || isSameFault && slices.Contains(c.SameOn, f.Host)
 	}
 	return f.Code == problem.ServiceDown.Code || slices.ContainsFunc(slices.Concat(v.Causes, v.Also), tells)

@@ -71,6 +71,9 @@ func TestEqualCausesAreOne(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	if got := v.Causes[0].Remedy; !strings.HasPrefix(got, "This applies to web-2, web-3, too. Repair the service on web-1") {
+		t.Errorf("the remedy is %q", got)
+	}
 	for _, f := range a.Findings() {
 		if !v.Tells(f) {
 			t.Errorf("%q is repeated below the verdict", f.Text)

@@ -112,17 +112,24 @@ func (a Assessment) Away() (names []string) {
 }
 
 // deletedEverywhere notes the deletions that have left a name without a host. That clients miss
-// such a name is no second finding.
+// such a name is no second finding: the deletion is why their resolver is degraded.
 func (x *search) deletedEverywhere() {
-	ended := map[string]bool{}
+	ended := map[string]*fault{}
 	for _, f := range x.found {
 		isPublished := func(s roster.Service) bool { return s.Name == f.Alias && len(s.Candidates) > 0 }
 		f.endsName = f.Code == problem.Deleted.Code && !slices.ContainsFunc(x.Services, isPublished)
 		if f.endsName {
-			ended[f.Alias] = true
+			ended[f.Alias] = f
 		}
 	}
-	x.found = slices.DeleteFunc(x.found, func(f *fault) bool { return f.Code == problem.ServiceLost.Code && ended[f.Arguments["service"]] })
+	x.found = slices.DeleteFunc(x.found, func(f *fault) bool {
+		deletion := ended[f.Arguments["service"]]
+		if f.Code != problem.ServiceLost.Code || deletion == nil {
+			return false
+		}
+		deletion.effects = append(deletion.effects, f.effects...)
+		return true
+	})
 }
 
 // ownExplains reports whether the host that looks has a problem from which another one follows.

@@ -44,7 +44,7 @@ function headline(level, text, lines, next) {
 
 // tells reports whether a cause stands for a problem.
 function tells(cause, p) {
-  const isSameFault = cause.code === p.code && cause.alias === p.alias && cause.reason === p.reason;
+  const isSameFault = cause.code === p.code && cause.alias === p.alias && JSON.stringify(cause.arguments) === JSON.stringify(p.arguments);
   return cause.text === p.text || isSameFault && (cause.same_on ?? []).includes(p.host);
 }
 
