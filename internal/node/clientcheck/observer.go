@@ -136,6 +136,8 @@ func (o *Observer) expectation(s roster.Service) expectation {
 
 // Run polls the testers until ctx is done. It has no timer while no alias has a client check.
 func (o *Observer) Run(ctx context.Context) error {
+	var polling polls
+	defer polling.running.Wait()
 	var tested time.Time
 	for {
 		now := time.Now()
@@ -144,7 +146,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		if begin {
 			tested = now
 		}
-		o.pollAll(ctx, plan, begin)
+		o.pollAll(ctx, &polling, plan, begin)
 		var next <-chan time.Time
 		if o.judge() {
 			next = time.After(time.Until(now.Add(pollInterval)))
@@ -198,52 +200,6 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		o.Changed.Set()
 	}
 	return plan, isUrgent
-}
-
-// pollAll polls all testers at once. Each gets one request at a time. If one is late, the replies
-// of the others are judged meanwhile.
-func (o *Observer) pollAll(ctx context.Context, plan map[netip.Addr]map[string]question, begin bool) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	ended := make(chan struct{})
-	for tester, questions := range plan {
-		go func() {
-			for _, part := range (poll{Aliases: questions, Begin: begin}).split() {
-				o.poll(ctx, tester, part)
-			}
-			ended <- struct{}{}
-		}()
-	}
-	overdue := time.After(promptReplies)
-	for polling := len(plan); polling > 0; {
-		select {
-		case <-ended:
-			polling--
-		case <-overdue:
-			o.judge()
-		}
-	}
-}
-
-// poll sends one request to a tester, and notes its reply.
-func (o *Observer) poll(ctx context.Context, tester netip.Addr, p poll) {
-	var results map[string]result
-	var err error
-	if o.Peers.ServesRequests(tester) {
-		results, err = pollRequest.Ask(ctx, o.Peers, tester, p)
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for alias := range p.Aliases {
-		switch w, now := o.watches[alias], time.Now(); {
-		case err != nil:
-			w.refused[tester] = now
-		case results == nil:
-			w.note(tester, result{Refusal: "the standby has an earlier release"}, now)
-		default:
-			w.note(tester, results[alias], now)
-		}
-	}
 }
 
 // judge updates the problems of all watches. It reports whether any alias has a client check.

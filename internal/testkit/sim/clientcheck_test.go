@@ -166,6 +166,19 @@ func TestSilentTesterDelaysNoVerdict(t *testing.T) {
 	}
 }
 
+// TestSlowTestersGoOn: a tester whose reply takes longer than a round misses no test.
+func TestSlowTestersGoOn(t *testing.T) {
+	for _, phase := range []time.Duration{0, time.Second / 2} {
+		oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+			time.Sleep(phase)
+			c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+			wantTesters(t, c, 1, 2)
+			c.Net.SetDelay(time.Millisecond, time.Millisecond)
+			return c.Hosts[0]
+		})
+	}
+}
+
 // TestOnlyEvidenceOfClientCheck: the check can fail at any virtual IP, and only for the testers.
 func TestOnlyEvidenceOfClientCheck(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
