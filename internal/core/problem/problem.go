@@ -30,7 +30,8 @@ type Problem struct {
 	Faults Faults `json:"faults,omitempty"`
 	// Run names the run of a server in which it was found; "": it is about none. It stays on its host.
 	Run string `json:"-"`
-	// Manner is a word or a few for how the backends of a listener fail, or what a unit that is down does. Unlike errors, it changes only with the fault. It stays on its host.
+	// Manner is a word or a few for how the backends of a listener fail, what a unit that is down does, or which
+	// upstreams fail. Unlike errors, it changes only with the fault. It stays on its host.
 	Manner string `json:"-"`
 }
 

@@ -19,13 +19,15 @@ type Troubles map[problem.Key]trouble
 type trouble struct {
 	Entry
 	written bool
-	// latest are the codes of its faults at the latest look.
-	latest []problem.Code
+	latest  problem.Problem // at the latest look
 }
 
-// hasNewFaults reports whether two looks in a row have found other faults than the entry has.
-func (t trouble) hasNewFaults(codes []problem.Code) bool {
-	return len(codes) > 0 && slices.Equal(codes, t.latest) && !slices.Equal(codes, t.Faults.Codes())
+// isOutdatedBy reports whether two looks in a row have found other faults or another manner than the entry has.
+func (t trouble) isOutdatedBy(p problem.Problem) bool {
+	codes := p.Faults.Codes()
+	hasNewFaults := len(codes) > 0 && slices.Equal(codes, t.latest.Faults.Codes()) && !slices.Equal(codes, t.Faults.Codes())
+	hasNewManner := p.Manner != "" && p.Manner == t.latest.Manner && p.Manner != t.Manner
+	return hasNewFaults || hasNewManner
 }
 
 // over returns the entry for the end of the trouble.
@@ -34,7 +36,7 @@ func (t trouble) over(now time.Time) Entry {
 }
 
 // Update takes the problems of one look, and returns what the journal needs. What is over before the
-// next look is no trouble. A problem that gets other faults is not over: another Trouble replaces its entry.
+// next look is no trouble. A problem that gets other faults or another manner is not over: another Trouble replaces its entry.
 // words returns the texts of a problem.
 func (t Troubles) Update(all []problem.Problem, now time.Time, words func(problem.Problem) problem.Words) (entries []Entry) {
 	lasting := map[problem.Key]bool{}
@@ -51,11 +53,11 @@ func (t Troubles) Update(all []problem.Problem, now time.Time, words func(proble
 		case !known.written:
 			known.written = true
 			entries = append(entries, known.Entry)
-		case known.hasNewFaults(p.Faults.Codes()):
+		case known.isOutdatedBy(p):
 			known.Entry = troubleEntry(p, words(p), now)
 			entries = append(entries, known.Entry)
 		}
-		known.latest = p.Faults.Codes()
+		known.latest = p
 		t[key] = known
 	}
 	for _, key := range slices.Sorted(maps.Keys(t)) {
@@ -87,7 +89,7 @@ func (t Troubles) Ends(all []problem.Problem, now time.Time) []Entry {
 func troubleEntry(p problem.Problem, w problem.Words, now time.Time) Entry {
 	return Entry{
 		Time: now, Event: Trouble, Alias: p.Alias, Why: w.Text(), Remedy: w.Remedy,
-		Cause: cause.Cause{Code: string(p.Code)}, Peers: p.Peers, Arguments: p.Arguments, Faults: p.Faults,
+		Cause: cause.Cause{Code: string(p.Code)}, Peers: p.Peers, Arguments: p.Arguments, Faults: p.Faults, Manner: p.Manner,
 	}
 }
 
@@ -178,5 +180,5 @@ func ErrorKey(text string) string { return codeOrNumber.ReplaceAllString(text, "
 // Problem returns the problem of a Trouble. Its row is empty if this release does not know it.
 func (e Entry) Problem() problem.Problem {
 	row, _ := problem.Lookup(problem.Code(e.Cause.Code))
-	return problem.Problem{Row: row, Alias: e.Alias, Peers: e.Peers, Since: e.Time, Arguments: e.Arguments, Faults: e.Faults}
+	return problem.Problem{Row: row, Alias: e.Alias, Peers: e.Peers, Since: e.Time, Arguments: e.Arguments, Faults: e.Faults, Manner: e.Manner}
 }

@@ -49,6 +49,22 @@ func TestTroubleWithOtherFault(t *testing.T) {
 	}
 }
 
+// A reload replaces an upstream that is silent by another silent one. One look does not count.
+func TestTroubleInOtherManner(t *testing.T) {
+	known := Troubles{}
+	var got []string
+	for i, upstream := range []string{"old", "old", "new", "old", "new", "new", "new"} {
+		p := problem.NoNames.With(problem.Upstreams{Upstreams: []string{upstream}}).InManner(upstream)
+		words := func(p problem.Problem) problem.Words { return p.Words("a", "") }
+		for _, e := range known.Update([]problem.Problem{p}, time.Unix(int64(i), 0), words) {
+			got = append(got, fmt.Sprint(e.Time.Unix(), " ", e.Event, " ", e.Arguments["upstreams"]))
+		}
+	}
+	if want := []string{"0 trouble old", "5 trouble new"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestLaterErrors(t *testing.T) {
 	j := New(Options{})
 	var errs CheckErrors

@@ -45,3 +45,10 @@ func TestIncidentsWithoutAJournal(t *testing.T) {
 		t.Errorf("without a journal: %s", got)
 	}
 }
+
+// One line about a degraded time does not blame its first cause alone.
+func TestLineCountsCauses(t *testing.T) {
+	if got := causesInLine(Incident{Degraded: 40, Causes: []string{"one", "two"}}); got != "one (and 1 more cause)" {
+		t.Error(got)
+	}
+}

@@ -31,7 +31,7 @@ type trouble struct {
 	resolved    time.Time // when a host last recorded its end
 	isRepaired  bool      // no other problem has followed that end
 	told        bool      // an outage has it
-	replaced    bool      // its problem went on with other faults
+	replaced    bool      // its problem went on with other faults, or in another manner
 }
 
 // troubles returns them, the oldest first. One that follows from another is left out.
@@ -154,7 +154,8 @@ func troublesOf(events []*Event) (all []*trouble) {
 		isEnded := func(p *trouble) bool { return isOpen(p) && p.events[0].Entry.Why == e.Entry.Why }
 		if e.is(journal.Trouble) {
 			p := &trouble{Problem: e.Entry.Problem(), span: span{e.Time, latest(e.Time, e.run.to)}, hosts: []netip.Addr{e.Node}, text: e.Text, remedy: e.Entry.Remedy, events: []*Event{e}, times: 1}
-			isReplaced := func(o *trouble) bool { return p.Faults.Any() && isOpen(o) && o.Key() == p.Key() }
+			canReplace := p.Faults.Any() || p.Manner != ""
+			isReplaced := func(o *trouble) bool { return canReplace && isOpen(o) && o.Key() == p.Key() }
 			if earlier := last(all, isReplaced); earlier != nil {
 				earlier.to = e.Time
 				earlier.replaced = true
@@ -186,7 +187,7 @@ func (p *trouble) isPartOf(o *trouble, pause time.Duration) bool {
 	switch {
 	case p.Code == "" || p.Code != o.Code:
 		return ownHost && p.text == o.text && p.from.Sub(o.to) < pause
-	case !slices.Equal(p.Faults.Codes(), o.Faults.Codes()):
+	case !slices.Equal(p.Faults.Codes(), o.Faults.Codes()), p.Manner != o.Manner:
 		return false
 	case p.Key() == o.Key() && ownHost:
 		return p.from.Sub(o.to) < pause && p.errorKey() == o.errorKey()

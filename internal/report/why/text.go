@@ -121,7 +121,7 @@ func causesInLine(in Incident) string {
 	if in.Lasting > 0 && in.Lasting < len(in.Causes) {
 		text, others = withoutStop(text)+"; for most of the time, "+in.Causes[in.Lasting], others-1
 	}
-	if in.Out == 0 || others == 0 {
+	if isHarm := in.Out > 0 || in.Degraded > 0; !isHarm || others == 0 {
 		return text
 	}
 	return text + " (and " + count(others, "more cause") + ")"

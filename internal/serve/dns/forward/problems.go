@@ -156,7 +156,7 @@ func (f *Forwarder) Problems() []problem.Problem {
 		if len(failures) == len(silent.Upstreams) { // none of them is just slow
 			p = p.AfterConnect(failures[len(failures)-1])
 		}
-		all = append(all, p)
+		all = append(all, p.InManner(strings.Join(silent.Upstreams, " ")))
 	}
 	for i := range all {
 		all[i].Clients = row.Clients // without an upstream that works, each of them keeps names from resolving
