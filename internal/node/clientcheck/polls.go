@@ -12,47 +12,51 @@ import (
 // polls are those that are under way. Each tester gets one request at a time.
 type polls struct {
 	running sync.WaitGroup
-	busy    sync.Map // has the addresses of testers whose replies are awaited
-	// skipped has the testers that were busy in their last round, which may have begun a test.
-	skipped map[netip.Addr]bool
+	// busy has the addresses of the testers that have a request, and silent of those that have let their last one time out.
+	busy, silent sync.Map
 }
 
-// pollAll polls all testers at once, and returns with their replies or when the next round is due.
-// So a tester that is slow or silent delays neither the results of the others nor their next tests.
+// pollAll polls all testers at once. It does not wait for a silent one, which would delay the
+// results of the others and their next tests.
 func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]map[string]question, begin bool) {
-	ended := make(chan struct{}, len(plan))
-	skipped := map[netip.Addr]bool{}
+	ended, awaited := make(chan struct{}), 0
 	for tester, questions := range plan {
 		if _, isBusy := all.busy.LoadOrStore(tester, true); isBusy {
-			skipped[tester] = true
 			continue
 		}
-		request := poll{Aliases: questions, Begin: begin || all.skipped[tester]}
+		_, wasSilent := all.silent.LoadAndDelete(tester)
+		if !wasSilent {
+			awaited++
+		}
+		// A silent tester skips rounds, perhaps all that begin a test.
+		request := poll{Aliases: questions, Begin: begin || wasSilent}
 		all.running.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 			defer cancel()
 			for _, part := range request.split() {
 				o.poll(ctx, tester, part)
 			}
+			if ctx.Err() != nil {
+				all.silent.Store(tester, true)
+			}
 			all.busy.Delete(tester)
-			ended <- struct{}{}
+			if !wasSilent {
+				ended <- struct{}{}
+			}
 		})
 	}
-	all.skipped = skipped
-	o.awaitReplies(ended, len(plan)-len(skipped))
+	o.awaitReplies(ended, awaited)
 }
 
 // awaitReplies waits for the end of some polls. If one is late, the replies so far are judged meanwhile.
 func (o *Observer) awaitReplies(ended <-chan struct{}, count int) {
-	late, nextRound := time.After(promptReplies), time.After(pollInterval)
+	late := time.After(promptReplies)
 	for count > 0 {
 		select {
 		case <-ended:
 			count--
 		case <-late:
 			o.judge()
-		case <-nextRound:
-			return
 		}
 	}
 }

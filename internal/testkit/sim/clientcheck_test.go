@@ -166,17 +166,22 @@ func TestSilentTesterDelaysNoVerdict(t *testing.T) {
 	}
 }
 
-// TestSlowTestersGoOn: a tester whose reply takes longer than a round misses no test.
-func TestSlowTestersGoOn(t *testing.T) {
-	for _, phase := range []time.Duration{0, time.Second / 2} {
-		oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-			time.Sleep(phase)
-			c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
-			wantTesters(t, c, 1, 2)
-			c.Net.SetDelay(time.Millisecond, time.Millisecond)
-			return c.Hosts[0]
-		})
-	}
+// TestSlowTesters: replies that take longer than a round still count as soon as they come.
+func TestSlowTesters(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		wantTesters(t, c, 1, 2)
+		c.Net.SetDelay(260*time.Millisecond, 260*time.Millisecond)
+		blockAt(c, active, sim.Refused)
+		blocked := time.Now()
+		time.Sleep(10 * time.Second)
+		c.World.SetWays(nil)
+		opened := time.Now()
+		time.Sleep(noticed)
+		c.Net.SetDelay(time.Millisecond, time.Millisecond)
+		wantPeriod(t, active, availability.Down, blocked, opened)
+		return active
+	})
 }
 
 // TestOnlyEvidenceOfClientCheck: the check can fail at any virtual IP, and only for the testers.
