@@ -35,6 +35,8 @@ func TestHeadline(t *testing.T) {
 		{[]string{"dead web-1 web-2 web-3 db-1"}, "critical|db-2 is isolated; the state of 3 services is unknown|mrkmctl why"},
 		{[]string{"service shop db-2:inactive", "raise db-2 outside"}, "warning|this host is not in the cluster|"},
 		{[]string{`facts db-2 {"standings": {"db": {"role": "halted"}}}`}, "info|All 3 services work, but the replica of db on db-2 follows no primary yet"},
+		{[]string{`facts db-1 {"resolver": true}`, "raise web-1 deleted alias=api", "raise web-2 deleted alias=api", "raise db-1 service-name-lost service=api"},
+			"warning|DNS on db-1 is degraded|mrkmctl why|Cause: api is in the configuration of web-1, but mrkmctl delete has removed it there; the same on web-2|"},
 		{[]string{"dead web-2"}, "warning|web-2 is dead, so shop has no standby"},
 	} {
 		s := newStory(t)

@@ -114,20 +114,22 @@ func (a Assessment) Away() (names []string) {
 // deletedEverywhere notes the deletions that have left a name without a host. That clients miss
 // such a name is no second finding: the deletion is why their resolver is degraded.
 func (x *search) deletedEverywhere() {
-	ended := map[string]*fault{}
+	ended := map[string][]*fault{}
 	for _, f := range x.found {
 		isPublished := func(s roster.Service) bool { return s.Name == f.Alias && len(s.Candidates) > 0 }
 		f.endsName = f.Code == problem.Deleted.Code && !slices.ContainsFunc(x.Services, isPublished)
 		if f.endsName {
-			ended[f.Alias] = f
+			ended[f.Alias] = append(ended[f.Alias], f)
 		}
 	}
 	x.found = slices.DeleteFunc(x.found, func(f *fault) bool {
-		deletion := ended[f.Arguments["service"]]
-		if f.Code != problem.ServiceLost.Code || deletion == nil {
+		deletions := ended[f.Arguments["service"]]
+		if f.Code != problem.ServiceLost.Code || deletions == nil {
 			return false
 		}
-		deletion.effects = append(deletion.effects, f.effects...)
+		for _, deletion := range deletions {
+			deletion.effects = append(deletion.effects, f.effects...)
+		}
 		return true
 	})
 }
