@@ -111,7 +111,12 @@ const mannerLasts = 2 * time.Second
 // isOutdatedBy reports whether a manner needs an entry. These get rarer as the state lasts, so that
 // errors which take turns do not flood the journal.
 func (n noted) isOutdatedBy(manner string, now time.Time) bool {
-	return manner != "" && manner != n.manner && now.Sub(n.changed) >= max(mannerLasts, now.Sub(n.since)/5)
+	return manner != "" && manner != n.manner && isMannerDue(n.since, n.changed, now)
+}
+
+// isMannerDue reports whether the latest entry of a state or a trouble is old enough for one with another manner.
+func isMannerDue(began, latestEntry, now time.Time) bool {
+	return now.Sub(latestEntry) >= max(mannerLasts, now.Sub(began)/5)
 }
 
 // change is a subject that has got another condition.

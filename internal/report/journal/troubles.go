@@ -20,14 +20,15 @@ type trouble struct {
 	Entry
 	written bool
 	latest  problem.Problem // at the latest look
+	since   time.Time       // of its first entry
 }
 
 // isOutdatedBy reports whether two looks in a row have found other faults or another manner than the entry has.
-func (t trouble) isOutdatedBy(p problem.Problem) bool {
+func (t trouble) isOutdatedBy(p problem.Problem, now time.Time) bool {
 	codes := p.Faults.Codes()
 	hasNewFaults := len(codes) > 0 && slices.Equal(codes, t.latest.Faults.Codes()) && !slices.Equal(codes, t.Faults.Codes())
 	hasNewManner := p.Manner != "" && p.Manner == t.latest.Manner && p.Manner != t.Manner
-	return hasNewFaults || hasNewManner
+	return hasNewFaults || hasNewManner && isMannerDue(t.since, t.Time, now)
 }
 
 // over returns the entry for the end of the trouble.
@@ -49,11 +50,12 @@ func (t Troubles) Update(all []problem.Problem, now time.Time, words func(proble
 		known, seen := t[key]
 		switch {
 		case !seen:
+			known.since = now
 			known.Entry = troubleEntry(p, words(p), now)
 		case !known.written:
 			known.written = true
 			entries = append(entries, known.Entry)
-		case known.isOutdatedBy(p):
+		case known.isOutdatedBy(p, now):
 			known.Entry = troubleEntry(p, words(p), now)
 			entries = append(entries, known.Entry)
 		}

@@ -65,6 +65,18 @@ func TestTroubleInOtherManner(t *testing.T) {
 	}
 }
 
+// Manners that take turns do not fill the journal.
+func TestRestlessTrouble(t *testing.T) {
+	known, written := Troubles{}, 0
+	for look := range 24 * 60 * 12 {
+		p := problem.NoBackend.With(problem.Backends{Listener: "web"}).InManner([]string{"silent", "refuses"}[look/2%2])
+		written += len(known.Update([]problem.Problem{p}, time.Unix(int64(5*look), 0), func(problem.Problem) problem.Words { return problem.Words{} }))
+	}
+	if written < 20 || written > 60 {
+		t.Errorf("%d entries in a day", written)
+	}
+}
+
 func TestLaterErrors(t *testing.T) {
 	j := New(Options{})
 	var errs CheckErrors

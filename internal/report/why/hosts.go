@@ -32,6 +32,7 @@ type trouble struct {
 	isRepaired  bool      // no other problem has followed that end
 	told        bool      // an outage has it
 	replaced    bool      // its problem went on with other faults, or in another manner
+	whole       *span     // of its problem, with the troubles that it has replaced or that replace it
 }
 
 // troubles returns them, the oldest first. One that follows from another is left out.
@@ -86,6 +87,7 @@ func (t *timeline) joinTroubles(troubles []*trouble, pause time.Duration) (all [
 		}
 		if p.to.After(same.to) {
 			same.again = p.again
+			same.replaced = p.replaced
 		}
 		same.resolved = latest(same.resolved, p.resolved)
 		if same.span = same.join(p.span); p.Code != "" {
@@ -154,16 +156,19 @@ func troublesOf(events []*Event) (all []*trouble) {
 		isEnded := func(p *trouble) bool { return isOpen(p) && p.events[0].Entry.Why == e.Entry.Why }
 		if e.is(journal.Trouble) {
 			p := &trouble{Problem: e.Entry.Problem(), span: span{e.Time, latest(e.Time, e.run.to)}, hosts: []netip.Addr{e.Node}, text: e.Text, remedy: e.Entry.Remedy, events: []*Event{e}, times: 1}
+			p.whole = new(p.span)
 			canReplace := p.Faults.Any() || p.Manner != ""
 			isReplaced := func(o *trouble) bool { return canReplace && isOpen(o) && o.Key() == p.Key() }
 			if earlier := last(all, isReplaced); earlier != nil {
 				earlier.to = e.Time
 				earlier.replaced = true
+				p.whole = earlier.whole
 			}
 			all = append(all, p)
 		} else if e.is(journal.Over) {
 			if p := last(all, isEnded); p != nil {
 				p.to, p.resolved, p.events = e.Time, e.Time, append(p.events, e)
+				p.whole.to = e.Time
 			}
 		}
 	}
@@ -172,8 +177,8 @@ func troublesOf(events []*Event) (all []*trouble) {
 
 // followsFrom reports whether a trouble whose row explains this one did so: on its host, or on a path to it.
 func (p *trouble) followsFrom(o *trouble) bool {
-	within := o.widened(calm)
-	meanwhile := p.from.Before(o.to) && within.has(p.from) && within.has(p.to)
+	within := o.whole.widened(calm)
+	meanwhile := p.from.Before(o.whole.to) && within.has(p.from) && within.has(p.to)
 	if !meanwhile || slices.Contains(p.Explains, o.Code) {
 		return false
 	}
@@ -184,10 +189,11 @@ func (p *trouble) followsFrom(o *trouble) bool {
 // another host that shares it, or on a path to the same host or from it.
 func (p *trouble) isPartOf(o *trouble, pause time.Duration) bool {
 	ownHost, meanwhile := slices.Contains(o.hosts, p.hosts[0]), o.widened(calm).has(p.from)
+	hasOtherManner := p.Manner != o.Manner && p.Manner != "" && o.Manner != "" // earlier releases record none
 	switch {
 	case p.Code == "" || p.Code != o.Code:
 		return ownHost && p.text == o.text && p.from.Sub(o.to) < pause
-	case !slices.Equal(p.Faults.Codes(), o.Faults.Codes()), p.Manner != o.Manner:
+	case !slices.Equal(p.Faults.Codes(), o.Faults.Codes()), hasOtherManner:
 		return false
 	case p.Key() == o.Key() && ownHost:
 		return p.from.Sub(o.to) < pause && p.errorKey() == o.errorKey()

@@ -186,7 +186,7 @@ func (f *Forwarder) Unresolved(r *Routes) (all []problem.Problem) {
 			suffix.Upstreams, upstreams = append(suffix.Upstreams, u.String()), append(upstreams, byName[u.String()])
 		}
 		if !slices.ContainsFunc(upstreams, func(u UpstreamStats) bool { return u.Up }) {
-			p := problem.NoNamesBelow.With(suffix)
+			p := problem.NoNamesBelow.With(suffix).InManner(strings.Join(suffix.Upstreams, " "))
 			p.Since = f.allFailSince(upstreams)
 			all = append(all, p)
 		}
