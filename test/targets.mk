@@ -16,8 +16,9 @@ RAPID_SEED = $(if $(MURAKUMO_SOAK),0,1)
 
 # go test with a short report. -count=1, because the cache of results does not know the machine.
 # The time limit is for the simulation, which needs 4 minutes of CPU time, and gets only what the servers leave.
+# Under the race detector it needs about 20, all on one CPU.
 GOTEST   = $(TESTENV) go run ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,30m)
-RACETEST = $(TESTENV) CGO_ENABLED=1 go run -race ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,30m) -race
+RACETEST = $(TESTENV) CGO_ENABLED=1 go run -race ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,45m) -race
 UNITS    = $$($(GO) list ./... | grep -v -e /test/e2e -e /test/mutants)
 
 .PHONY: format
