@@ -95,8 +95,8 @@ func (m *mishap) overlaps(o *mishap) bool { return o.began.Before(m.ended) && o.
 const takeoverAfter = 3 * time.Second
 
 // isCutWithoutTakeover reports whether only a takeover would have recorded a cut, and the cut was too short for
-// one, or a freeze could prevent it. If the next host falls silent, too, the one after it waits anew. If its daemon
-// starts, it has never heard the active host, and waits for gossip. The manual states this limit.
+// one, or a freeze could prevent it. If the next host falls silent, too, the standby after it restarts its wait.
+// A daemon that has just started has no heartbeat of the active host, and waits for gossip. The manual states this limit.
 func (m *mishap) isCutWithoutTakeover(alias string, all []*mishap) bool {
 	due := m.began.Add(takeoverAfter)
 	prevents := func(o *mishap) bool {

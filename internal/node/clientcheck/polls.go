@@ -9,11 +9,11 @@ import (
 
 // This file sends the polls of an [Observer], and takes their replies.
 
-// polls are those that are under way. Each tester gets one request at a time.
+// polls tracks the requests to testers from round to round. Each tester gets one request at a time.
 type polls struct {
 	running sync.WaitGroup
-	// busy has the addresses of the testers that have a request, and silent of those that have let their last one time out.
-	busy, silent sync.Map
+	busy    sync.Map // the addresses of testers with a request in flight
+	silent  sync.Map // the addresses of testers whose last request has timed out
 }
 
 // pollAll polls all testers at once. It does not wait for a silent one, which would delay the

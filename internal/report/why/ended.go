@@ -40,7 +40,7 @@ func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
 func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	at := t.clock(p.to)
 	around := span{p.to, p.to}.widened(sameLook)
-	following := begunIn(raised, around)
+	following := inSpan(raised, around, func(o *trouble) time.Time { return o.from })
 	isWorse := func(o *trouble) bool { return p.turnsInto(o) && o.Harm() > p.Harm() }
 	if worse := last(following, isWorse); worse != nil {
 		return "At " + at + " it became worse: " + worse.text
@@ -72,15 +72,6 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 		return "It ended at " + at + ": a test had succeeded, or no host could test any more"
 	}
 	return ""
-}
-
-// begunIn returns those of sorted troubles that began in a span, with both of its ends.
-func begunIn(troubles []*trouble, s span) []*trouble {
-	index := func(t time.Time) int {
-		i, _ := slices.BinarySearchFunc(troubles, t, func(p *trouble, t time.Time) int { return p.from.Compare(t) })
-		return i
-	}
-	return troubles[index(s.from):index(s.to.Add(1))]
 }
 
 // lostPrimary is like sequel, for a trouble of a database that ended without a primary, or with the

@@ -223,12 +223,17 @@ func sortEvents(events []*Event) {
 
 // during returns those of sorted events that lie in a span, with both of its ends.
 func during(events []*Event, s span) []*Event {
+	return inSpan(events, s, func(e *Event) time.Time { return e.Time })
+}
+
+// inSpan is [during] for any list that is sorted by timeOf.
+func inSpan[T any](sorted []T, s span, timeOf func(T) time.Time) []T {
 	index := func(t time.Time) int {
-		i, _ := slices.BinarySearchFunc(events, t, func(e *Event, t time.Time) int { return e.Time.Compare(t) })
+		i, _ := slices.BinarySearchFunc(sorted, t, func(x T, t time.Time) int { return timeOf(x).Compare(t) })
 		return i
 	}
 	first := index(s.from)
-	return events[first:max(first, index(s.to.Add(1)))]
+	return sorted[first:max(first, index(s.to.Add(1)))]
 }
 
 // name returns the name of a host, or its address.

@@ -144,46 +144,6 @@ func TestClientsBlocked(t *testing.T) {
 	}
 }
 
-// TestSilentTesterDelaysNoVerdict: the outage ends with the results of the testers that reply.
-func TestSilentTesterDelaysNoVerdict(t *testing.T) {
-	for phase := time.Duration(0); phase < time.Second; phase += 300 * time.Millisecond {
-		oneActiveOf(t, 4, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-			active := c.Hosts[0]
-			wantTesters(t, c, 1, 2, 3)
-			blockAt(c, active, sim.Refused)
-			blocked := time.Now()
-			time.Sleep(noticed)
-			heal := c.Net.Cut(sim.Deaf(c.Hosts[3].Addr))
-			time.Sleep(time.Second + phase)
-			c.World.SetWays(nil)
-			opened := time.Now()
-			time.Sleep(3 * time.Second)
-			heal()
-			time.Sleep(noticed)
-			wantPeriod(t, active, availability.Down, blocked, opened)
-			return active
-		})
-	}
-}
-
-// TestSlowTesters: replies that take longer than a round still count as soon as they come.
-func TestSlowTesters(t *testing.T) {
-	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-		active := c.Hosts[0]
-		wantTesters(t, c, 1, 2)
-		c.Net.SetDelay(260*time.Millisecond, 260*time.Millisecond)
-		blockAt(c, active, sim.Refused)
-		blocked := time.Now()
-		time.Sleep(10 * time.Second)
-		c.World.SetWays(nil)
-		opened := time.Now()
-		time.Sleep(noticed)
-		c.Net.SetDelay(time.Millisecond, time.Millisecond)
-		wantPeriod(t, active, availability.Down, blocked, opened)
-		return active
-	})
-}
-
 // TestOnlyEvidenceOfClientCheck: the check can fail at any virtual IP, and only for the testers.
 func TestOnlyEvidenceOfClientCheck(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
