@@ -19,7 +19,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.state, c.journal, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
-		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, Changed: c.Look,
+		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached, Refute: c.tester.Refute,
 		IsListenerDown: func(name string) bool { return c.IsListenerDown(name) }, WhyUnbound: c.whyUnbound,
 	})

@@ -103,9 +103,9 @@ func (c ClientCheck) IsDown() bool {
 	return slices.ContainsFunc(c.Problems(), func(p problem.Problem) bool { return p.Harm() == problem.AllClients })
 }
 
-// Contradiction returns the problem of a host whose own check fails, if all tests succeed there. Tests
-// that fail add nothing to what its own check says. A single failure does not end a problem that stands.
-func (c ClientCheck) Contradiction(stands bool) []problem.Problem {
+// Contradiction returns the problem of a host that does not expect to serve clients, if all tests succeed there. Tests
+// that fail add nothing to what that host knows. A single failure does not end a problem that stands.
+func (c ClientCheck) Contradiction(row problem.Typed[problem.Tests], stands bool) []problem.Problem {
 	counting, refutes := selectTests(c.Tests, Test.counts), Test.fails
 	if stands {
 		refutes = Test.isConfirmed
@@ -113,7 +113,7 @@ func (c ClientCheck) Contradiction(stands bool) []problem.Problem {
 	if len(counting) == 0 || slices.ContainsFunc(counting, refutes) {
 		return nil
 	}
-	return []problem.Problem{problem.ReachedAnyway.With(c.arguments(Test{}, counting))}
+	return []problem.Problem{row.With(c.arguments(Test{}, counting))}
 }
 
 // listenerDown returns TestedListenerDown. It dates from the start of the failed tests: a test that hangs fails only at its timeout.

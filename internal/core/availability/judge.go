@@ -48,6 +48,8 @@ type Standing struct {
 	Causes []int
 	// Vacant reports that no host which responds serves the service.
 	Vacant bool
+	// Unfinished reports that only a host serves it which is still taking over.
+	Unfinished bool
 	// Unrouted reports that the state is unknown because a host that serves has no route to any other host. Causes has these problems.
 	Unrouted bool
 	// Idle are the hosts of a name that serve nobody: DNS leads to them in vain, or it leaves them out as backups meanwhile.
@@ -249,6 +251,10 @@ func (j judge) service(s roster.Service) Standing {
 	switch {
 	case len(s.Candidates) == 0: // only hosts that may not publish it have the name
 		return j.local(subject)
+	case len(serving) == 0 && j.isReachedEarly(s):
+		standing := j.standing(subject, slices.DeleteFunc(slices.Clone(j.harms[subject]), j.isTotal), true)
+		standing.Unfinished = true
+		return standing
 	case len(serving) == 0:
 		return j.vacant(s)
 	}
@@ -279,6 +285,14 @@ func (j judge) service(s roster.Service) Standing {
 		}
 	}
 	return standing
+}
+
+// isReachedEarly reports whether testers get a service from a living host that is still taking over.
+func (j judge) isReachedEarly(s roster.Service) bool {
+	return slices.ContainsFunc(j.harms[OfService(s.Name)], func(i int) bool {
+		c, _ := s.Candidate(j.Problems[i].Host)
+		return j.Problems[i].Code == problem.ReachedEarly.Code && c.IsAlive()
+	})
 }
 
 // vacant returns the state of a service that no host which responds serves.

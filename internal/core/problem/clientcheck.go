@@ -69,6 +69,12 @@ var (
 		Reason: "it was run on {peers}",
 		Remedy: "Find out which of the two checks is right, and correct the service or the other check. To test it there: mrkmctl check {alias}",
 	})
+	// ReachedEarly is degraded, and not up: what the takeover still lacks may matter to other requests.
+	ReachedEarly = Define[Tests](Row{
+		Code: "reached-early", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
+		Title:  "{host} has not finished taking over {alias}, but its client-check succeeds there",
+		Remedy: "Requests that need on-activate or the last unit may fail. To see what the takeover lacks: mrkmctl why {alias}",
+	})
 	NeverReached = Define[Tests](Row{
 		Code: "never-reached", Kind: KindConfiguration, Severity: Info,
 		Title: "the client-check of {alias} has never succeeded", Reason: "{detail}",

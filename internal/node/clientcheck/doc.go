@@ -2,7 +2,7 @@
 //
 // The [Observer] of the active host polls up to three other candidates. The [Tester] of each runs the
 // client-check of its own file while it is polled, and replies with the latest results. So only hosts
-// that hear the active one test, and nobody tests during a move. Package availability chooses the
+// that hear the active one test, and nobody tests while no host has the virtual IPs. Package availability chooses the
 // testers, and judges their results.
 //
 // The outcome is a list of problems and nothing else. This package knows neither records nor duties,

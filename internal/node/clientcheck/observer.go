@@ -36,6 +36,8 @@ type Options struct {
 	Hears func(netip.Addr) bool
 	// IsDelivered reports whether the cloud of an alias, if there is one, delivers its addresses to this host.
 	IsDelivered func(alias string) bool
+	// HoldsVIPs reports whether this host has added the virtual IPs of an alias.
+	HoldsVIPs func(alias string) bool
 	// IsFailing reports whether the health check of an alias fails on this host. SetReached publishes
 	// whether the testers get the service here nevertheless.
 	IsFailing  func(alias string) bool
@@ -57,7 +59,7 @@ type Observer struct {
 
 	mu      sync.Mutex // guards what follows, and each watch
 	checks  map[string]clientCheck
-	watches map[string]*watch // of the aliases that this host serves, or would serve if their checks passed
+	watches map[string]*watch // of the aliases whose clients arrive at this host
 	planned time.Time         // when watches last began and ended
 }
 
@@ -119,12 +121,17 @@ type expectation uint8
 const (
 	elsewhere expectation = iota // they do not arrive here
 	working
-	failing // they arrive, and the health check fails
+	failing    // they arrive, and the health check fails
+	unfinished // they arrive, and the takeover still waits for the last unit or for on-activate
 )
 
 func (o *Observer) expectation(s roster.Service) expectation {
 	switch own, _ := s.Candidate(o.View().Self()); {
-	case own.Role != roster.Active || !o.IsDelivered(s.Name):
+	case !o.IsDelivered(s.Name):
+		return elsewhere
+	case (own.Role == roster.Starting || own.Role == roster.Failed) && o.HoldsVIPs(s.Name):
+		return unfinished
+	case own.Role != roster.Active:
 		return elsewhere
 	case o.IsFailing(s.Name):
 		return failing
@@ -176,7 +183,7 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		w := before[alias]
 		if w == nil || w.expected != expected {
 			w = newWatch(c, expected, recall(o.State, c), o.planned)
-			isUrgent = isUrgent || len(w.problems) > 0
+			isUrgent = isUrgent || len(w.problems) > 0 || expected == unfinished
 		}
 		o.watches[alias] = w
 		q := question{Series: w.series, Verdict: w.verdict(time.Now())}

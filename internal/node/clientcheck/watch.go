@@ -21,7 +21,7 @@ const verdictOutlasts = 4 * testInterval
 // they often succeed a moment before that check does.
 const contradictsAfter = 3 * testInterval
 
-// watch has the replies about one alias since this host began to serve it, or its check began to fail.
+// watch has the replies about one alias since the expectation of this host has changed.
 type watch struct {
 	expected expectation
 	series   uint16 // see question.Series
@@ -122,9 +122,12 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	}
 	w.byListener = tested.IsDown() && !isDownByTests
 	var found []problem.Problem
-	if w.expected == failing {
-		found = w.contradiction(tested, now)
-	} else {
+	switch w.expected {
+	case failing:
+		found = w.lasting(tested.Contradiction(problem.ReachedAnyway, len(w.problems) > 0), contradictsAfter, now)
+	case unfinished:
+		found = w.lasting(tested.Contradiction(problem.ReachedEarly, false), 0, now)
+	default:
 		found = w.failures(tested, now)
 	}
 	changed = !slices.EqualFunc(found, w.problems, isSame)
@@ -144,14 +147,13 @@ func (w *watch) failures(tested availability.ClientCheck, now time.Time) []probl
 	return found
 }
 
-// contradiction returns the problem of a service that should fail, and has not for a while.
-func (w *watch) contradiction(tested availability.ClientCheck, now time.Time) []problem.Problem {
-	found := tested.Contradiction(len(w.problems) > 0)
-	isAwaited := len(tested.Tests) == 0 && now.Sub(w.confirmed) < repliesCount // the first result
+// lasting returns the problem of a service that should fail, if it has not for some time.
+func (w *watch) lasting(found []problem.Problem, after time.Duration, now time.Time) []problem.Problem {
+	isAwaited := len(w.replies) == 0 && now.Sub(w.confirmed) < repliesCount // the first result
 	if len(found) == 0 && !isAwaited {
 		w.failed = now
 	}
-	if len(found) == 0 || now.Sub(w.failed) < contradictsAfter {
+	if len(found) == 0 || now.Sub(w.failed) < after {
 		return nil
 	}
 	found[0].Since = w.failed
@@ -173,7 +175,7 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 }
 
 // keepsVerdict reports whether the verdict of earlier tests stays, because these fail as expected.
-func (w *watch) keepsVerdict() bool { return w.expected == failing && len(w.problems) == 0 }
+func (w *watch) keepsVerdict() bool { return w.expected != working && len(w.problems) == 0 }
 
 // verdict returns what failed tests mean for clients.
 func (w *watch) verdict(now time.Time) verdict {

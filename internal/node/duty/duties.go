@@ -411,3 +411,9 @@ func (d *Duties) applyRounds(cfg config.ActivityCheck) {
 	})
 	d.rounds.Add(cfg.Name, r)
 }
+
+// HoldsVIPs reports whether this host has added the virtual IPs of an alias. With units, it does so before it is active.
+func (d *Duties) HoldsVIPs(alias string) bool {
+	x := d.single.Get(alias)
+	return x != nil && x.hasVIPs.Load()
+}

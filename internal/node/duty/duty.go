@@ -41,6 +41,7 @@ type Duty struct {
 	raised   problem.Set
 	seen     atomic.Value                    // a network
 	failure  atomic.Pointer[problem.Problem] // of the latest attempt to take over that failed
+	hasVIPs  atomic.Bool                     // it has added all of them, and not removed them since
 	isHeld   atomic.Bool                     // it keeps the duty although it fails, because moving it did not help
 	unready  atomic.Bool                     // see Duties.SetUnready
 }
@@ -157,11 +158,13 @@ func (x *Duty) HoldVIPs() (err error) {
 	}
 	cfg := x.cfg.Load()
 	err = x.VIPs.Hold(x.name, cfg.VIPs)
+	x.hasVIPs.Store(err == nil)
 	x.Routes.Hold(x.name, cfg.Routes, cfg.Rules)
 	return err
 }
 
 func (x *Duty) DropVIPs() {
+	x.hasVIPs.Store(false)
 	x.Routes.Release(x.name)
 	x.warn("could not remove a virtual IP", x.VIPs.Release(x.name))
 }

@@ -163,6 +163,11 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		look.Started[s.Name], look.ServedHere[s.Name] = start != nil, own.Serves() || start != nil && start.isOwn
 		look.OnDuty[s.Name] = own.HasDuty()
 	}
+	for _, s := range look.Standings {
+		if s.Unfinished { // a look has only the problems of this host
+			look.ServedHere[s.Name] = true
+		}
+	}
 	return look
 }
 

@@ -130,6 +130,13 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		}
 		cmp.Or(f, x.found[len(x.found)-1]).harm(standing.Subject)
 		return Service{Service: s, State: standing.State, Vacant: true}
+	case standing.Unfinished:
+		for _, f := range faultsOf(impacts) {
+			if f.isWork() || f.Code == problem.TakeoverFailed.Code {
+				f.harm(standing.Subject)
+			}
+		}
+		return Service{Service: s, State: standing.State}
 	case standing.Unrouted:
 		for _, f := range x.found {
 			if slices.ContainsFunc(f.effects, func(e effect) bool { return e.harms == standing.Subject }) {

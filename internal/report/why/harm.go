@@ -149,6 +149,7 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 		if !told[r.event] {
 			told[r.event], lines = true, append(lines, r.line())
 			in.add(g.reasonOf(r))
+			in.add(t.failuresBehind(r)...)
 		}
 	}
 	if restarts := t.unitRestarts(g); len(restarts) > 0 {

@@ -45,6 +45,7 @@ func (s *story) read() *story {
 	for _, node := range s.narrators() {
 		s.replay(node)
 	}
+	s.addEarlyService()
 	s.watchOthers()
 	slices.SortStableFunc(s.tenures, func(a, b *tenure) int { return a.began().Compare(b.began()) })
 	for _, t := range s.tenures {

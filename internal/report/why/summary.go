@@ -81,6 +81,8 @@ func (p *present) sayVacancy(outages []*outage) {
 	silent := labels(p.service.Select(p.isSilent))
 	o := last(outages, func(o *outage) bool { return o.lasts() })
 	switch {
+	case p.Assessment.Standing(availability.OfService(p.Alias)).State == availability.Degraded:
+		p.say("No host has finished taking over %s.", p.Alias)
 	case len(silent) == 1:
 		p.say("This host hears of no host on which %s is active. %s may be active: it does not respond.", p.Alias, silent[0])
 	case len(silent) > 1:
@@ -104,11 +106,16 @@ func (p *present) sayVacancy(outages []*outage) {
 	}
 }
 
-// vacantSince returns when the last host released the service. Its outage can begin before that.
+// vacantSince returns when the last host released the service. Its outage can begin before that,
+// or after it if a host has served clients without becoming active.
 func (p *present) vacantSince(o *outage) time.Time {
 	since := o.from
+	isUnfinished := func(t *tenure) bool { return t.took != nil && t.active == nil }
+	for _, t := range selected(p.tenures, isUnfinished) {
+		since = earliest(since, t.from)
+	}
 	for _, t := range p.tenures {
-		if hasFailed := t.took != nil && t.active == nil; !t.lasts() && !hasFailed {
+		if !t.lasts() && !isUnfinished(t) {
 			since = latest(since, t.to)
 		}
 	}

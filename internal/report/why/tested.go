@@ -1,6 +1,7 @@
 package why
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -74,6 +75,37 @@ func (s *story) excuseChecks() {
 			t.lapses = withoutFailedChecks(t.lapses, reached)
 		}
 	}
+}
+
+// addEarlyService lets a tenure begin when testers got the service from its host, if that was before the end of the takeover.
+func (s *story) addEarlyService() {
+	for _, r := range slices.Backward(s.serviceRecords()) {
+		if !r.hasCause(problem.ReachedEarly.Code) {
+			continue
+		}
+		t := last(s.tenures, func(t *tenure) bool { return t.node == r.event.Node && span{t.began(), t.to}.has(r.event.Time) })
+		if t == nil {
+			continue
+		}
+		if earliest(t.from, t.to).Sub(r.to) > lookDelay {
+			detail := fmt.Sprintf("%s had not finished taking over %s, and no client-check succeeded there", s.name(t.node), s.alias)
+			t.lapses = append(t.lapses, &lapse{span{r.to, t.from}, Reason{Code: Unserved, Node: t.node, Detail: detail}})
+		}
+		t.from = earliest(t.from, latest(r.from, t.began()))
+	}
+}
+
+// failuresBehind returns why a host that served its testers did not finish its takeover.
+func (t *timeline) failuresBehind(r *record) (all []Reason) {
+	if !r.hasCause(problem.ReachedEarly.Code) {
+		return nil
+	}
+	for _, e := range during(t.events[r.subject.Name], r.widened(lookDelay)) {
+		if e.Node == r.event.Node && e.isFailure() {
+			all = append(all, failureOf(e))
+		}
+	}
+	return all
 }
 
 // withoutFailedChecks returns lapses without the parts of those of health checks that lie in a time.

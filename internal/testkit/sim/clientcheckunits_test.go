@@ -1,0 +1,75 @@
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, the units of the second host run at the virtual IP, before its takeover has ended.
+
+// unfinishedTakeover stops the first host, so that only the second one can take over. It returns when that one has the virtual IP.
+func unfinishedTakeover(t *testing.T, c *sim.Cluster) time.Time {
+	t.Helper()
+	c.Hosts[1].Edit(func(cfg *config.Config) { cfg.Duties[0].OnActivate = config.Command{"attach"} })
+	reloadClientCheck(t, c, goodCheck)
+	c.Hosts[2].EditUnit("mount", func(u *sim.Unit) { u.Missing = "it is not installed" })
+	time.Sleep(10 * time.Second)
+	c.Hosts[0].Shutdown()
+	time.Sleep(300 * time.Millisecond)
+	return time.Now()
+}
+
+func TestServedWhileHookFails(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].FailHooks(true)
+		served, taker, tester := unfinishedTakeover(t, c), c.Hosts[1], c.Hosts[2]
+		c.Within(2*time.Second, "degraded", hasState(t, tester, availability.Degraded, "server-02 has not finished taking over"))
+		for range 20 {
+			time.Sleep(time.Second)
+			if state := stateOn(t, tester); state != availability.Degraded {
+				t.Fatalf("the service is %v:\n%s", state, whyText(t, tester))
+			}
+		}
+		wantWords(t, whyText(t, tester), "is degraded for 2", "Cause: server-02 failed to take over", "!DOWN", "!active on no host")
+
+		blocked := time.Now()
+		blockAt(c, taker, sim.Refused)
+		time.Sleep(10 * time.Second)
+		if v := tester.Core().Assess(t.Context()).Verdict(); v.State != availability.Down || v.Since.Sub(blocked).Abs() > 2*time.Second {
+			t.Errorf("the verdict is %q, since %v after the firewall", v.Text, v.Since.Sub(blocked))
+		}
+		wantWords(t, whyText(t, tester), "active on no host since "+served.UTC().Format(time.TimeOnly))
+		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "succeeds there.\n         on-activate failed on server-02", "!meanwhile")
+
+		opened := time.Now()
+		blockAt(c, nil, sim.Open)
+		taker.FailHooks(false)
+		time.Sleep(time.Minute)
+		wantPeriod(t, tester, availability.Down, blocked, opened)
+		return taker
+	})
+}
+
+func TestServedWhileUnitStarts(t *testing.T) {
+	const startTakes = 12 * time.Second
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		taker, tester := c.Hosts[1], c.Hosts[2]
+		taker.EditUnit("server", func(u *sim.Unit) { u.StartTakes = startTakes })
+		blockAt(c, taker, sim.Refused)
+		stopped := unfinishedTakeover(t, c)
+		time.Sleep(5 * time.Second)
+		if state := stateOn(t, tester); state != availability.Down {
+			t.Errorf("before the unit listens, the service is %v", state)
+		}
+		listens := time.Now()
+		blockAt(c, nil, sim.Open)
+		time.Sleep(20 * time.Second)
+		wantPeriod(t, tester, availability.Down, stopped, listens)
+		wantPeriod(t, tester, availability.Degraded, listens, stopped.Add(startTakes))
+		return taker
+	})
+}
