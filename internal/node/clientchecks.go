@@ -6,8 +6,6 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database"
-	"murakumo/internal/lib/ports"
 	"murakumo/internal/node/clientcheck"
 )
 
@@ -26,42 +24,6 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.Commands.Witnessed = c.tester.Witnessed
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)
-}
-
-// whyUnbound returns a fault if nothing listens where a client check connects, and the server is known to be elsewhere.
-func (c *Core) whyUnbound(d config.Duty) problem.Faults {
-	faults := c.dnsElsewhere(d)
-	if db := c.duties.Database(d.Name); db != nil && !faults.Any() {
-		return databaseElsewhere(d, db.Present().Server, ports.IsClosed)
-	}
-	return faults
-}
-
-// databaseElsewhere returns a fault if a client check tests only a closed port, and the server runs with another one.
-func databaseElsewhere(d config.Duty, server database.Status, isClosed func(netip.AddrPort) bool) problem.Faults {
-	if d.ClientCheck == nil || !server.Up || server.Port == 0 {
-		return nil
-	}
-	for _, written := range d.ClientCheck.Addresses() {
-		if at, found := d.ClientCheckTarget(written.Port()); found && at.Port() != server.Port && isClosed(at) {
-			return problem.DatabaseElsewhere.With(problem.DatabasePorts{Tested: at, Port: server.Port})
-		}
-	}
-	return nil
-}
-
-// dnsElsewhere returns a fault if a client check asks for DNS where neither this daemon nor another program listens.
-func (c *Core) dnsElsewhere(d config.Duty) problem.Faults {
-	cfg := c.config()
-	at, isUnbound := cfg.UnboundDNSTarget(d)
-	if !isUnbound || c.HasDNSPort == nil || !c.HasDNSPort() || !ports.IsClosed(at) {
-		return nil
-	}
-	var bound []string
-	for _, a := range cfg.Bind {
-		bound = append(bound, a.String())
-	}
-	return problem.DNSElsewhere.With(problem.DNSAddresses{VIP: at.Addr(), Tested: at, Bound: bound})
 }
 
 // dutyProblems returns those of the duties, in the light of their client checks.

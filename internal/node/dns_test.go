@@ -25,6 +25,7 @@ type dnsHost struct {
 	dir, address, port string
 	// check is that of the alias, and bind the addresses of the daemon's DNS server.
 	check, bind string
+	more        string // further lines of the file
 }
 
 func newDNSHost(t *testing.T) *dnsHost {
@@ -37,7 +38,7 @@ func newDNSHost(t *testing.T) *dnsHost {
 
 func (h *dnsHost) file() string {
 	return fmt.Sprintf("auth-key: a key of this test alone\nhost: %s, here\naddress: [%s]\nport: %s\nsocket: %[4]s/s\nworking-dir: %[4]s\nalias:\n  - name: dns\n    check: %q\n",
-		h.address, h.bind, h.port, h.dir, h.check)
+		h.address, h.bind, h.port, h.dir, h.check) + h.more
 }
 
 func (h *dnsHost) load() (*config.Config, error) {

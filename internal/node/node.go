@@ -64,11 +64,13 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 	n.dns = server.New(server.Config{
 		DNS: cfg.DNS, Host: cfg.Host.Name, Log: env.Log, Sockets: sockets, Complete: n.complete, Unresolved: core.statics.NoteUnresolved,
 	}, core.View)
+	n.recallDNSAccess(cfg)
 	core.testUpstreams = n.dns.TestUpstreams
 	core.parts = append(core.parts, part{in: serves, run: n.watchSocket, problems: n.socketProblems}, part{in: serves, run: check.FollowAuthorities})
 	core.parts = append(core.parts, part{problems: n.dnsProblems}, part{problems: n.proxyProblems}, part{reload: func(now, next *config.Config) (commit, undo func(), err error) {
 		return func() {
 			n.dns.Change(next.DNS, next.Host.Name)
+			n.state.SwapDNSAccess(dnsAccessOf(next))
 			n.reloaded.Set()
 			if config.ZoneDiffers(now, next) {
 				core.cat.Touch()

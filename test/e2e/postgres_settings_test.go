@@ -41,7 +41,7 @@ func TestPostgresSettings(t *testing.T) {
 		for _, h := range hosts {
 			const started = "SELECT 'at', pg_postmaster_start_time()"
 			before := h.psql(started)
-			h.try("systemctl stop postgresql")
+			h.try("systemctl stop postgresql@15-main")
 			h.wait(t, "the daemon starts the server", func() string {
 				now := h.psql(started)
 				return want(fmt.Sprint(now != before && strings.HasPrefix(now, "at|")), "true")

@@ -108,6 +108,8 @@ type stateData struct {
 	ClaimedPorts []string `json:"claimed_ports,omitempty"`
 	// LeftDNSPort is the DNS port, if a service that a check tests there has had it.
 	LeftDNSPort LeftPort `json:"left_dns_port,omitzero"`
+	// DNSAccess is that of the latest configuration. Earlier releases wrote none.
+	DNSAccess *DNSAccess `json:"dns_access,omitempty"`
 	// ProvenChecks has by alias the fingerprint of the client check that is known to have succeeded.
 	ProvenChecks map[string]string `json:"proven_checks,omitempty"`
 	// FailedChecks has by alias the state that its client check has shown last, unless that was up.

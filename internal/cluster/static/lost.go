@@ -82,7 +82,7 @@ func losses(before, after *Names) (all []Loss) {
 type lostNames struct {
 	losses []*watchedLoss
 	names  map[string]lostName
-	// former has the names of the table with a domain that a reload has taken away. See [Files.noteDomain].
+	// former has the names of the table with a domain that the file no longer has. See [Files.noteDomain].
 	former map[string]lostName
 }
 
@@ -150,6 +150,15 @@ func (s *Files) noteLosses(before, after *Names, domain string) {
 		next = nil
 	}
 	s.lost.Store(next)
+}
+
+// RecallDomain takes that of the previous daemon.
+func (s *Files) RecallDomain(before string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if names := s.present.Load(); before != s.cfg.Domain {
+		s.noteLosses(names, names, before)
+	}
 }
 
 // noteDomain adds to former the names that were answered with the domain before a change, and drops those of the present one.

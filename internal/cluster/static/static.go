@@ -29,7 +29,7 @@ const filesInterval = time.Second
 type Files struct {
 	// OnLoss is told of each source that has lost names. It may be set before Follow, and must not block.
 	OnLoss func(Loss)
-	// Table returns the names of the cluster, for a reload that changes the domain. It may be set before Follow.
+	// Table returns the names of the cluster, for a change of the domain. It may be set before Follow.
 	Table func() *catalog.View
 
 	log     *slog.Logger

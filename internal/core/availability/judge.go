@@ -118,8 +118,9 @@ func IsOfResolver(p problem.Problem) bool {
 
 // ReachesVIPs reports whether a problem of a resolver also harms the services at whose virtual IPs clients use it.
 // DNS over TLS is served at the same addresses. Its faults are not [IsOfResolver]: they explain no failure of plain DNS.
+// Nor is a lockout, which may spare the testers.
 func ReachesVIPs(p problem.Problem) bool {
-	return IsOfResolver(p) || p.Code == problem.NoCertificate.Code || p.Code == problem.CertificateExpired.Code
+	return IsOfResolver(p) || slices.Contains([]problem.Code{problem.NoCertificate.Code, problem.CertificateExpired.Code, problem.LockedOut.Code}, p.Code)
 }
 
 // harmedBy returns the subjects whose clients a problem can harm.

@@ -36,6 +36,7 @@ func TestJudge(t *testing.T) {
 	limited := problem.RateLimited.With(problem.Excess{})
 	atVIP := map[netip.Addr][]string{a: {"web"}, b: {"web"}}
 	expired := problem.CertificateExpired.With(problem.Certificate{})
+	lockout := problem.LockedOut.With(problem.Lockout{})
 	noRoute := func(to netip.Addr) problem.Problem { return problem.NoRoute.With(problem.PathFault{Peer: to}).At(a) }
 	three, alone := []roster.Host{own, alive(b), alive(c)}, []roster.Host{own, dead(b), dead(c)}
 	cannotReach := problem.Deaf.With(problem.PathFault{Peer: a})
@@ -91,6 +92,7 @@ func TestJudge(t *testing.T) {
 		"rate limit at the VIP":     {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{limited.At(a)}}, service, Degraded},
 		"only TLS fails at the VIP": {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{problem.Problem{Row: problem.NoCertificate.Row}.At(a)}}, service, Degraded},
 		"expired at the VIP":        {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{expired.At(a)}}, service, Degraded},
+		"locked out at the VIP":     {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{lockout.At(a)}}, service, Degraded},
 		"expired on the standby":    {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{expired.At(b)}}, service, Up},
 		"expired beside the VIP":    {Sight{Services: pair, Problems: []problem.Problem{expired.At(a)}}, service, Up},
 		"resolver of the standby":   {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(b)}}, service, Up},

@@ -92,6 +92,9 @@ var (
 // OfClientChecks are the problems that only say that client checks fail.
 var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code, TestedListenerDown.Code}
 
+// OfNewClients are the problems with which a listener can fail each new client, and so each test, while it is only degraded.
+var OfNewClients = []Code{ListenerFull.Code, BackendsFull.Code, ClientsReset.Code, ListenerStarved.Code}
+
 // AnswersWithError is why a client check fails although the network works.
 var AnswersWithError = DefineFault[None](FaultRow{
 	Code: "answers-with-error", Title: "a server answers a client check, but not as expected",
@@ -124,6 +127,19 @@ var DatabaseElsewhere = DefineFault[DatabasePorts](FaultRow{
 type DatabasePorts struct {
 	Tested netip.AddrPort
 	Port   uint16
+}
+
+// ListensElsewhere is why a client check of any other server may get no answer.
+var ListensElsewhere = DefineFault[OtherSockets](FaultRow{
+	Code: "listens-elsewhere", Title: "a server has another address or port than a client check",
+	Reason: "nothing listens at {tested}, but {others}",
+	Remedy: "If that is meant for these clients, let it listen at {tested} on each host. Otherwise start the program that should listen there.",
+})
+
+// OtherSockets are where a client check connects, and in words what listens near that.
+type OtherSockets struct {
+	Tested netip.AddrPort
+	Others []string
 }
 
 // Tests are the client checks of an alias. Address is its first virtual IP. Peers have that result, or do not test.

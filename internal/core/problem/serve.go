@@ -105,8 +105,8 @@ var (
 		Remedy: "Restore the names there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
 			"If that was intended, correct these clients. This warning ends a day after the change, or with a restart of the daemon.",
 	})
-	DomainLost = NamesLost.If("a reload has changed the domain", Row{
-		Title: "clients ask {host} for names in its former domain {source}", Reason: "a reload has changed domain, so {name} does not resolve",
+	DomainLost = NamesLost.If("the domain was changed", Row{
+		Title: "clients ask {host} for names in its former domain {source}", Reason: "domain was changed, so {name} does not resolve",
 		Remedy: "Set domain: {source} in the file there again, and reload. " +
 			"If the change was intended, correct these clients. This warning ends a minute after their last query, and a day after the change at the latest.",
 	})

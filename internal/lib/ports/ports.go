@@ -103,6 +103,17 @@ func IsClosed(at netip.AddrPort) bool {
 	return !Listens(at) && len(sockets("udp").at(at, overlap)) == 0
 }
 
+// Addresses returns those at which programs of this host listen at a port, over UDP or TCP. It is cheaper than [Sockets].
+func Addresses(port uint16) (all []netip.Addr) {
+	for _, l := range append(sockets("udp"), sockets("tcp")...) {
+		if a, ok := addressWith(l.local, port); ok {
+			all = append(all, a)
+		}
+	}
+	slices.SortFunc(all, netip.Addr.Compare)
+	return slices.Compact(all)
+}
+
 // IsBound reports whether a program of this host listens at just this address, and not at a wildcard.
 func IsBound(network string, at netip.AddrPort) bool {
 	return len(sockets(network).at(at, func(a, b netip.Addr) bool { return a == b })) > 0

@@ -154,7 +154,8 @@ func (x *Duty) takeoverRow() problem.Typed[problem.AliasDetail] {
 // noteFailure keeps why this host has failed last.
 func (x *Duty) noteFailure(why cause.Cause) {
 	row := x.takeoverRow()
-	if why.Is(cause.Dying) || why.Is(cause.UnitDies) {
+	_, duty, _ := x.Records.Service(x.name)
+	if isRepair := duty == catalog.DutyActive && x.db == nil; isRepair || why.Is(cause.Dying) || why.Is(cause.UnitDies) {
 		row = problem.FailedInService
 	}
 	x.failure.Store(new(row.With(problem.AliasDetail{Alias: x.name, Detail: why.String(), Since: time.Now()})))

@@ -83,6 +83,17 @@ func TestEqualCausesAreOne(t *testing.T) {
 	}
 }
 
+func TestProcessIDsMakeNoSecondCause(t *testing.T) {
+	s := newStory(t)
+	s.read("service shop web-1:unhealthy web-2:inactive")
+	s.read(`raise web-1 check-fails alias=shop detail="status 404 (port 80 belongs to nginx, process 143)"`)
+	s.read(`raise web-2 check-fails alias=shop detail="status 404 (port 80 belongs to nginx, process 150)"`)
+	s.outcome()
+	if causes := Assess(s.Cluster).Verdict().Causes; len(causes) != 1 || !strings.HasSuffix(causes[0].Cause, "process 143); the same on web-2") {
+		t.Errorf("the causes are %+v", causes)
+	}
+}
+
 func TestHeadlineHasTheLength(t *testing.T) {
 	since := time.Date(2026, 3, 1, 3, 12, 5, 0, time.UTC)
 	for lasted, want := range map[time.Duration]string{-time.Second: "1 s", 38 * time.Second: "38 s", 5 * time.Minute: "5 min", 3 * time.Hour: "3 h", 72 * time.Hour: "3 days"} {

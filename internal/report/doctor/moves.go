@@ -35,11 +35,20 @@ func (x *search) adviseMoves(services []Service) {
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
 			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
+			if problem.AnswersWithError.In(f.Faults) && !x.isReplicated(f) {
+				f.Besides = strings.TrimSpace(f.Besides + " " + x.moveAdvice(f))
+			}
 		case f.Code == problem.NoBackend.Code && !slices.ContainsFunc(standbys, lacksBackend):
 			const offer = "A backend passes the check of the standbys. To try one of them: mrkmctl move {alias}"
 			f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 		}
 	}
+}
+
+// isReplicated reports whether a fault is of a database. Its replicas have the same users and tables, so they would give the same answer.
+func (x *search) isReplicated(f *fault) bool {
+	_, found := cmp.Or(x.hosts[f.Host], &Host{}).Facts.Standings[f.Alias]
+	return found
 }
 
 // harmAfterMove returns the worst that clients would meet on the next host: a problem of their service, of a

@@ -69,13 +69,14 @@ func (f *fault) mayBeForAnyService() bool {
 	return f.Alias == "" && (address.IsUnspecified() || f.Code == problem.NotListening.Code)
 }
 
-// failsAtAddress reports whether a fault is of the resolver, or takes down a listener, at the host and virtual IP that a check tests.
+// failsAtAddress reports whether a fault is of the resolver, or lets a listener turn clients away, at the host and virtual IP that a check tests.
 func (x *search) failsAtAddress(f, check *fault) bool {
 	if availability.IsOfResolver(f.Problem) {
 		return slices.Contains(f.hosts, check.Host) && slices.Contains(cmp.Or(x.hosts[check.Host], &Host{}).Facts.ResolverOf, check.Alias)
 	}
 	return slices.ContainsFunc(f.effects, func(e effect) bool {
-		return e.host == check.Host && e.alias == check.Alias && e.harms.Kind == availability.Listener && x.standings[e.harms].State == availability.Down
+		return e.host == check.Host && e.alias == check.Alias && e.harms.Kind == availability.Listener &&
+			(x.standings[e.harms].State == availability.Down || slices.Contains(problem.OfNewClients, f.Code))
 	})
 }
 

@@ -25,6 +25,7 @@ func TestClientCheckBesideFault(t *testing.T) {
 		{name: "no backend anywhere", lines: []string{"raise web-1" + noBackend, "raise web-2" + noBackend}, first: "no-backend"},
 		{name: "a backend on the standby", first: "no-backend", moves: true,
 			lines: []string{"raise web-1" + noBackend, `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true,"passed_ago":1}]}]}`}},
+		{name: "a full listener", lines: []string{"raise web-1 listener-full listener=front alias=shop"}, first: "listener-full"},
 		{name: "no socket", lines: []string{"raise web-1 not-listening listener=front alias=shop"}, first: "not-listening"},
 		{name: "the only resolver", lines: []string{resolves, "raise web-1 no-names"}, first: "no-names"},
 		{name: "a resolver on the standby", first: "no-names", moves: true,
@@ -106,6 +107,20 @@ func TestRefusedFileBesideOutage(t *testing.T) {
 		text := strings.Join(v.Explanation(), "\n")
 		if len(v.Causes) != 1 || strings.Contains(text, "\nAlso: "+host+" keeps its previous configuration: typo\nWhat to do: Unless") != want {
 			t.Errorf("%s: %s", host, text)
+		}
+	}
+}
+
+// TestMoveAfterErrorAnswer: another host may have another release, but a replica has the same users and tables.
+func TestMoveAfterErrorAnswer(t *testing.T) {
+	for alias, host := range map[string]string{"shop": "web-1", "db": "db-1"} {
+		s := newStory(t)
+		s.read(`facts db-1 {"standings": {"db": {"role": "primary"}}}`)
+		failure := problem.Unreached.With(problem.Tests{Alias: alias}).Because(problem.AnswersWithError.With(problem.None{}))
+		s.host(host).Facts.Problems = []problem.Problem{failure}
+		s.outcome()
+		if remedy := Assess(s.Cluster).Verdict().Causes[0].Remedy; strings.Contains(remedy, "mrkmctl move") != (alias == "shop") {
+			t.Errorf("%s: %s", alias, remedy)
 		}
 	}
 }

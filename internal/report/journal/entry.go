@@ -154,6 +154,8 @@ type Entry struct {
 	Static bool `json:"static,omitempty"`
 	// Idle are the hosts of these names that serve nobody; see [availability.Standing].
 	Idle []netip.Addr `json:"idle,omitempty"`
+	// ByResolver reports that a fault of the resolver of this host harms these services, beside Cause.
+	ByResolver bool `json:"by_resolver,omitempty"`
 	// Late reports that clients may have had this State for an unknown time before it was noticed.
 	Late bool `json:"late,omitempty"`
 	// Early reports that clients may have been served in the first seconds of this State.

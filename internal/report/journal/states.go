@@ -67,15 +67,16 @@ type harm struct {
 
 // condition is what an entry says of its subjects. If a field changes, they get another entry.
 type condition struct {
-	state     availability.State
-	withdrawn bool
-	vacant    bool
-	static    bool
-	code      problem.Code // of the worst cause
-	peers     string       // of that cause
-	manner    string       // of that cause
-	at        string       // see [Entry.At]
-	idle      string       // see [Entry.Idle]
+	state      availability.State
+	withdrawn  bool
+	vacant     bool
+	static     bool
+	code       problem.Code // of the worst cause
+	peers      string       // of that cause
+	manner     string       // of that cause
+	at         string       // see [Entry.At]
+	byResolver bool         // see [Entry.ByResolver]
+	idle       string       // see [Entry.Idle]
 }
 
 // noted is the latest condition of a subject.
@@ -165,6 +166,9 @@ func (s *States) Update(look Look) []Entry {
 		failed, checkFailed := s.newFailure(standing, look)
 		if checkFailed {
 			standing.Since, standing.FromLastGood = failed, true
+		}
+		if cut, found := s.cutOff(standing, look); found {
+			standing.Since = cut
 		}
 		c.changed, c.lastUp = s.date(standing, c.cause, look), before.lastUp
 		if c.state == availability.Up {
@@ -332,6 +336,9 @@ func changeTo(s availability.Standing, look Look) change {
 			c.cause = p
 		}
 	}
+	if slices.Contains(problem.OfClientChecks, c.cause.Code) {
+		c.byResolver = slices.ContainsFunc(s.Causes, func(i int) bool { return availability.IsOfResolver(look.Problems[i]) })
+	}
 	c.code, c.peers, c.manner = c.cause.Code, fmt.Sprint(c.cause.Peers), c.cause.Manner
 	return c
 }
@@ -343,6 +350,21 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 	}
 	for _, p := range look.Problems {
 		if _, isKnown := s.known[p.Key()]; p.Code == problem.CheckFails.Code && p.Alias == standing.Name && !isKnown {
+			return p.Since, true
+		}
+	}
+	return since, false
+}
+
+// cutOff returns since when no client reaches a virtual IP on this host, if it has served that service until a new vacancy.
+// A host waits some seconds for its link before it withdraws.
+func (s *States) cutOff(standing availability.Standing, look Look) (since time.Time, found bool) {
+	if !standing.Vacant || !standing.Since.IsZero() || !s.servedHere[standing.Name] {
+		return since, false
+	}
+	for _, p := range look.Problems {
+		isOfVIP := p.Code == problem.LinkDown.Code && p.Harm() == problem.Harmless // and not of the host's own address
+		if isOfVIP && (p.Only == nil || slices.Contains(p.Only, standing.Name)) {
 			return p.Since, true
 		}
 	}
@@ -415,7 +437,7 @@ func (c change) entry(look Look) Entry {
 	if c.code != "" {
 		words := look.Words(c.cause)
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
-		e.Peers, e.Idle = c.cause.Peers, c.idleHosts
+		e.Peers, e.Idle, e.ByResolver = c.cause.Peers, c.idleHosts, c.byResolver
 		e.Late, e.Early, e.Manner = c.cause.NoticedLate, c.cause.BeginsEarly, c.manner
 	}
 	return e

@@ -62,6 +62,17 @@ func TestListenerWithoutLink(t *testing.T) {
 	}
 }
 
+// TestResolverBehindClientCheck: a fault of the resolver gets an entry, also if the tests have failed before it was noticed.
+func TestResolverBehindClientCheck(t *testing.T) {
+	ns := availability.Standing{Subject: availability.OfService("ns"), State: availability.Down}
+	tests := problem.Unreached.With(problem.Tests{Alias: "ns"})
+	var s States
+	entries := append(s.Update(lookAt(1, ns, 1, tests)), s.Update(lookAt(5, ns, 1, tests, problem.NoNames.With(problem.Upstreams{})))...)
+	if len(entries) != 2 || entries[0].ByResolver || !entries[1].ByResolver || s.Lasting()[0].From.Unix() != 1 {
+		t.Errorf("got %+v, and it lasts: %+v", entries, s.Lasting())
+	}
+}
+
 // TestLowerBoundOfOutage: clients were served after the last good check, so "at least" cannot count from there.
 func TestLowerBoundOfOutage(t *testing.T) {
 	web := availability.OfService("web")

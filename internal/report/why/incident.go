@@ -146,6 +146,8 @@ func (in *Incident) add(reasons ...Reason) {
 		switch i := slices.IndexFunc(in.Reasons, r.isLike); {
 		case i >= 0 && r.Code == Meanwhile && r.Time.After(in.Reasons[i].Time): // it has returned, so its earlier end was no repair
 			in.Reasons[i].again = r.again
+		case i >= 0 && r.Time.Equal(in.Reasons[i].until): // it goes on in the next record
+			in.Reasons[i].until = latest(r.Time, r.until)
 		case i < 0 && len(in.Reasons) < maxReasons:
 			in.Reasons = append(in.Reasons, r)
 		}
@@ -235,7 +237,7 @@ func (in *Incident) hasReason(code Code) bool {
 // harmsBeside reports whether a trouble harmed clients of the alias during an outage, on a host that served
 // nobody for another problem. A host records one cause of a state, which can be only what testers saw.
 func (s *story) harmsBeside(p *trouble, in *Incident) bool {
-	if p.Alias != s.alias || p.Harm() == problem.Harmless || slices.Contains(problem.OfClientChecks, p.Code) {
+	if p.Alias != s.alias && !s.usedResolverOf(p, in.span) || p.Harm() == problem.Harmless || slices.Contains(problem.OfClientChecks, p.Code) {
 		return false
 	}
 	isTold := func(r Reason) bool { return r.problem == string(p.Code) }
@@ -243,6 +245,13 @@ func (s *story) harmsBeside(p *trouble, in *Incident) bool {
 		return r.Code == Unserved && slices.Contains(p.hosts, r.Node) && p.touches(r.extent().within(in.span))
 	}
 	return !slices.ContainsFunc(in.Reasons, isTold) && slices.ContainsFunc(in.Reasons, coincides)
+}
+
+// usedResolverOf reports whether a trouble is of a resolver that clients used at the virtual IPs of the alias, within a time.
+func (s *story) usedResolverOf(p *trouble, when span) bool {
+	return availability.IsOfResolver(p.Problem) && slices.ContainsFunc(s.serviceRecords(), func(r *record) bool {
+		return r.event.Entry.ByResolver && slices.Contains(p.hosts, r.event.Node) && r.touches(when) && r.touches(p.span)
+	})
 }
 
 // hinders reports whether a trouble lasted during an outage, and by its row keeps the alias from being

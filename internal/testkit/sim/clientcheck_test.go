@@ -404,7 +404,7 @@ func TestServerAnswersWithError(t *testing.T) {
 		blockAt(c, c.Hosts[0], sim.Rejected)
 		time.Sleep(noticed)
 		lines := c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation()
-		wantWords(t, strings.Join(lines, "\n"), "access denied", "Correct what the answer names", "!firewall", "!mrkmctl move")
+		wantWords(t, strings.Join(lines, "\n"), "access denied", "Correct what the answer names", "!firewall", "To try another host: mrkmctl move")
 		return c.Hosts[0]
 	})
 }

@@ -331,3 +331,18 @@ func TestDutyStandstillWithoutSuccessor(t *testing.T) {
 		})
 	}
 }
+
+// TestOutageDatesFromLostVIPLink: the active host waits for its link before it withdraws, and clients fail meanwhile.
+func TestOutageDatesFromLostVIPLink(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		lost := time.Now()
+		for _, h := range c.Hosts {
+			defer h.UnplugVIP()()
+		}
+		time.Sleep(15 * time.Second)
+		if v := c.Hosts[2].Core().Assess(t.Context()).Verdict(); v.Text != "mysql-server is DOWN" || v.Since.Sub(lost).Abs() > time.Second {
+			t.Errorf("the verdict is %q, since %v after the loss", v.Text, v.Since.Sub(lost))
+		}
+		return c.Hosts[0]
+	})
+}

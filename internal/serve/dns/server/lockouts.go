@@ -6,12 +6,13 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/loglimit"
 	local "murakumo/internal/serve/dns"
 )
 
-// lockouts notes clients on this machine or in a private subnet of it that a reload has locked out, and that still ask.
+// lockouts notes clients on this machine or in a private subnet of it that a changed configuration has locked out, and that still ask.
 type lockouts struct {
 	limit  loglimit.Limit
 	latest atomic.Pointer[lockout]
@@ -74,6 +75,12 @@ func (l *lockouts) problems(p *policy) []problem.Problem {
 		l.raised.Replace(nil)
 	}
 	return l.raised.Problems()
+}
+
+// RecallPermissions takes those of the previous daemon. Call it before [Server.Run].
+func (s *Server) RecallPermissions(before config.DNS) {
+	p := s.policy.Load()
+	p.earlier = earlierRules(&policy{rules: &local.Rules{DNS: before}}, p.rules)
 }
 
 // earlierRules returns what follows a policy in policy.earlier.

@@ -1,0 +1,57 @@
+package node_test
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"murakumo/internal/node"
+	"murakumo/internal/testkit/needs"
+)
+
+// TestRestartLosesDNSClients: a file that fails former clients is a warning, also if a restart has brought it into effect.
+func TestRestartLosesDNSClients(t *testing.T) {
+	const before = "domain: corp.example\n"
+	for after, want := range map[string]string{
+		"domain: new.example\n":                  "for names in its former domain corp.example",
+		before + "allow-query: [192.0.2.0/24]\n": "since a change of allow-query",
+	} {
+		t.Run(want, func(t *testing.T) {
+			h := newDNSHost(t)
+			h.check, h.more = "file_check '/'", before
+			ask := func(n *node.Node) (rcode int, verdict string) {
+				response, err := dns.Exchange(new(dns.Msg).SetQuestion("here.corp.example.", dns.TypeA), net.JoinHostPort(h.address, h.port))
+				if err != nil {
+					t.Fatal(err)
+				}
+				return response.Rcode, strings.Join(n.Assess(t.Context()).Verdict().Explanation(), "\n")
+			}
+			n, stop := h.startDaemon()
+			if rcode, _ := ask(n); rcode != dns.RcodeSuccess {
+				t.Fatalf("before the change, the client gets %s", dns.RcodeToString[rcode])
+			}
+			stop()
+
+			h.more = after
+			n, stop = h.startDaemon()
+			err := needs.Poll(func() error {
+				if rcode, verdict := ask(n); rcode == dns.RcodeSuccess || !strings.Contains(verdict, want) {
+					return fmt.Errorf("the client gets %s, and the verdict is %q", dns.RcodeToString[rcode], verdict)
+				}
+				return nil
+			})
+			if err != nil {
+				t.Error(err)
+			}
+			stop()
+
+			n, _ = h.startDaemon()
+			if _, verdict := ask(n); strings.Contains(verdict, want) {
+				t.Errorf("another restart has not ended it: %s", verdict)
+			}
+		})
+	}
+}
