@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -13,7 +14,7 @@ import (
 // This file explains a client check that connects to a closed port. That alone is no cause, because a rule of the
 // kernel can redirect the port. So each fault names a server that listens elsewhere.
 
-// whyUnbound returns such a fault of an alias.
+// whyUnbound returns where the server of an alias may listen instead of the tested port, or nil.
 func (c *Core) whyUnbound(d config.Duty) problem.Faults {
 	if c.Simulated {
 		return nil
@@ -29,11 +30,12 @@ func (c *Core) whyUnbound(d config.Duty) problem.Faults {
 	return problem.FirstOf(c.dnsElsewhere(d), databaseElsewhere(at, server), listensElsewhere(at, c.config(), ports.Addresses(at.Port())))
 }
 
-// closedTarget returns the only address and port that a client check tests, if nothing listens there.
+// closedTarget returns the only virtual IP and port that a client check tests, if nothing listens there.
 func closedTarget(d config.Duty, isClosed func(netip.AddrPort) bool) (at netip.AddrPort, found bool) {
 	for _, written := range d.ClientCheck.Addresses() {
 		if at, found := d.ClientCheckTarget(written.Port()); found {
-			return at, isClosed(at)
+			isVIP := slices.ContainsFunc(d.VIPs, func(v config.VIP) bool { return v.Prefix.Addr() == at.Addr() })
+			return at, isVIP && isClosed(at)
 		}
 	}
 	return at, false

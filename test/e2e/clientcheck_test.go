@@ -78,6 +78,17 @@ func TestClientCheckOfStolenAddress(t *testing.T) {
 	}
 }
 
+// TestClientCheckOfServerOnLoopback: a new release listens only where the local check connects.
+func TestClientCheckOfServerOnLoopback(t *testing.T) {
+	parallel(t)
+	_, all := clientCheckLab(t)
+	all[2].db.kill()
+	all[1].db.kill()
+	all[1].startWebAt(t, "127.0.0.1")
+	all[0].db.kill()
+	all[0].says(t, "nothing listens at "+net.JoinHostPort(vip, vipPort)+", but a program listens at 127.0.0.1:"+vipPort, "why", "web")
+}
+
 // clientCheckLab returns three hosts whose client check has succeeded. The first one is active.
 func clientCheckLab(t *testing.T) (*lab, []*host) {
 	const check = "http_get '/', port=" + vipPort

@@ -314,7 +314,12 @@ func (h *host) cardWith(t *testing.T, addr string) (name string) {
 // startWeb starts a service that returns the name of its host. It returns when the service listens, so that the first check succeeds.
 func (h *host) startWeb(t *testing.T) {
 	t.Helper()
-	h.db = start(t, h.lab.life, h.name+": web", filepath.Join(h.dir, "web.out"), in(h.ns, filepath.Join(h.bin, "murakumo"), "dev-service", ":"+vipPort, h.name))
+	h.startWebAt(t, "")
+}
+
+func (h *host) startWebAt(t *testing.T, address string) {
+	t.Helper()
+	h.db = start(t, h.lab.life, h.name+": web", filepath.Join(h.dir, "web.out"), in(h.ns, filepath.Join(h.bin, "murakumo"), "dev-service", address+":"+vipPort, h.name))
 	until(t, h.name+": web listens", settle, func() string {
 		conn, err := dialIn(h.ns)(t.Context(), "tcp", "127.0.0.1:"+vipPort)
 		if err != nil {

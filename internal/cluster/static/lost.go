@@ -152,7 +152,7 @@ func (s *Files) noteLosses(before, after *Names, domain string) {
 	s.lost.Store(next)
 }
 
-// RecallDomain takes that of the previous daemon.
+// RecallDomain watches the names of the table in the domain of the previous daemon, if that was another one.
 func (s *Files) RecallDomain(before string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

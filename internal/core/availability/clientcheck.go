@@ -50,6 +50,8 @@ type ClientCheck struct {
 	// ListenerDown reports that the check has succeeded once, and tests only a listener that is down on the active host.
 	// That host is then a witness, too.
 	ListenerDown bool
+	// Unfinished reports that the host is still taking over. It does not claim to serve, so it agrees with a single tester that fails.
+	Unfinished bool
 	// Unbound is why nothing listens at the tested port of the active host, if that host can prove it.
 	Unbound problem.Faults
 }
@@ -60,7 +62,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	failing := selectTests(counting, Test.fails)
 	unproven := selectTests(c.Tests, Test.isUnproven)
 	// The failure of a single host can be its own fault, so it begins no outage.
-	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down || c.ListenerDown)
+	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down || c.ListenerDown || c.Unfinished)
 	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
 	hasFailed := c.Before == Down || c.Before == Degraded
 	ofAll, ofSome := problem.Unreached, problem.PartlyUnreached
@@ -74,9 +76,9 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	case isConfirmed:
 		shown := slices.MinFunc(failing, bySince)
 		all = append(all, ofSome.With(c.arguments(shown, failing)).Because(c.faults(shown)))
-	case c.ListenerDown && !slices.ContainsFunc(counting, Test.succeeds):
+	case c.ListenerDown && !c.HasSuccess():
 		all = append(all, c.listenerDown(failing))
-	case hasFailed && !slices.ContainsFunc(counting, Test.succeeds):
+	case hasFailed && !c.HasSuccess():
 		all = append(all, c.stillUnreached())
 	}
 	all = append(all, c.glitches(counting)...)
@@ -98,14 +100,19 @@ func (c ClientCheck) HasFailure() bool {
 	return slices.ContainsFunc(selectTests(c.Tests, Test.counts), Test.fails)
 }
 
+// HasSuccess reports whether the latest test of any host has succeeded.
+func (c ClientCheck) HasSuccess() bool {
+	return slices.ContainsFunc(selectTests(c.Tests, Test.counts), Test.succeeds)
+}
+
 // IsDown reports whether the problems say that no client is served.
 func (c ClientCheck) IsDown() bool {
 	return slices.ContainsFunc(c.Problems(), func(p problem.Problem) bool { return p.Harm() == problem.AllClients })
 }
 
-// Contradiction returns the problem of a host that does not expect to serve clients, if all tests succeed there. Tests
-// that fail add nothing to what that host knows. A single failure does not end a problem that stands.
-func (c ClientCheck) Contradiction(row problem.Typed[problem.Tests], stands bool) []problem.Problem {
+// Contradiction returns the problem of a host whose own check fails, if all tests succeed there. Tests
+// that fail add nothing to what its own check says. A single failure does not end a problem that stands.
+func (c ClientCheck) Contradiction(stands bool) []problem.Problem {
 	counting, refutes := selectTests(c.Tests, Test.counts), Test.fails
 	if stands {
 		refutes = Test.isConfirmed
@@ -113,7 +120,7 @@ func (c ClientCheck) Contradiction(row problem.Typed[problem.Tests], stands bool
 	if len(counting) == 0 || slices.ContainsFunc(counting, refutes) {
 		return nil
 	}
-	return []problem.Problem{row.With(c.arguments(Test{}, counting))}
+	return []problem.Problem{problem.ReachedAnyway.With(c.arguments(Test{}, counting))}
 }
 
 // listenerDown returns TestedListenerDown. It dates from the start of the failed tests: a test that hangs fails only at its timeout.
@@ -138,7 +145,7 @@ func (c ClientCheck) faults(t Test) problem.Faults {
 	if t.Answered {
 		return problem.AnswersWithError.With(problem.None{})
 	}
-	if slices.ContainsFunc(selectTests(c.Tests, Test.counts), Test.succeeds) { // a rule of the kernel can redirect the port
+	if c.HasSuccess() { // a rule of the kernel can redirect the port
 		return nil
 	}
 	return c.Unbound

@@ -249,13 +249,13 @@ type check struct {
 func (j judge) service(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	serving := s.Select(func(c roster.Candidate) bool { return c.Serves() && !s.IsSpare(c) })
+	isUnfinished := len(serving) == 0
+	if isUnfinished {
+		serving = j.reachedEarly(s)
+	}
 	switch {
 	case len(s.Candidates) == 0: // only hosts that may not publish it have the name
 		return j.local(subject)
-	case len(serving) == 0 && j.isReachedEarly(s):
-		standing := j.standing(subject, slices.DeleteFunc(slices.Clone(j.harms[subject]), j.isTotal), true)
-		standing.Unfinished = true
-		return standing
 	case len(serving) == 0:
 		return j.vacant(s)
 	}
@@ -280,6 +280,7 @@ func (j judge) service(s roster.Service) Standing {
 		return !slices.ContainsFunc(causes, func(i int) bool { return endsService(i) && concerns(j.Problems[i], c.Address) })
 	}
 	standing := j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
+	standing.Unfinished = isUnfinished
 	if !s.HasDuty() && slices.ContainsFunc(causes, endsService) {
 		for _, c := range s.Select(func(c roster.Candidate) bool { return s.IsSpare(c) || !servesSome(c) }) {
 			standing.Idle = append(standing.Idle, c.Address)
@@ -288,11 +289,12 @@ func (j judge) service(s roster.Service) Standing {
 	return standing
 }
 
-// isReachedEarly reports whether testers get a service from a living host that is still taking over.
-func (j judge) isReachedEarly(s roster.Service) bool {
-	return slices.ContainsFunc(j.harms[OfService(s.Name)], func(i int) bool {
-		c, _ := s.Candidate(j.Problems[i].Host)
-		return j.Problems[i].Code == problem.ReachedEarly.Code && c.IsAlive()
+// reachedEarly returns the living hosts that are still taking over a service, and from which a tester has got it.
+func (j judge) reachedEarly(s roster.Service) []roster.Candidate {
+	return s.Select(func(c roster.Candidate) bool {
+		return c.IsAlive() && slices.ContainsFunc(j.harms[OfService(s.Name)], func(i int) bool {
+			return j.Problems[i].Code == problem.ReachedEarly.Code && j.Problems[i].Host == c.Address
+		})
 	})
 }
 

@@ -69,10 +69,10 @@ var (
 		Reason: "it was run on {peers}",
 		Remedy: "Find out which of the two checks is right, and correct the service or the other check. To test it there: mrkmctl check {alias}",
 	})
-	// ReachedEarly is degraded, and not up: what the takeover still lacks may matter to other requests.
+	// ReachedEarly begins with the first test that succeeds. It is degraded, and not up: what the takeover still lacks may matter to other requests.
 	ReachedEarly = Define[Tests](Row{
 		Code: "reached-early", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
-		Title:  "{host} has not finished taking over {alias}, but its client-check succeeds there",
+		Title:  "{host} has begun to serve {alias}, and has not finished taking over",
 		Remedy: "Requests that need on-activate or the last unit may fail. To see what the takeover lacks: mrkmctl why {alias}",
 	})
 	NeverReached = Define[Tests](Row{
@@ -92,8 +92,8 @@ var (
 // OfClientChecks are the problems that only say that client checks fail.
 var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code, TestedListenerDown.Code}
 
-// OfNewClients are the problems with which a listener can fail each new client, and so each test, while it is only degraded.
-var OfNewClients = []Code{ListenerFull.Code, BackendsFull.Code, ClientsReset.Code, ListenerStarved.Code}
+// OfNewClients are the problems with which a listener takes no new client, and so no test, while it is only degraded.
+var OfNewClients = []Code{ListenerFull.Code, ListenerStarved.Code}
 
 // AnswersWithError is why a client check fails although the network works.
 var AnswersWithError = DefineFault[None](FaultRow{

@@ -168,7 +168,7 @@ func (o *Observer) Run(ctx context.Context) error {
 }
 
 // plan begins and ends watches, and returns for each tester what to ask. Tests are urgent if a
-// watch begins with a verdict that only they can end.
+// watch begins with a verdict that only they can end, or during a takeover, which counts as an outage until they succeed.
 func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

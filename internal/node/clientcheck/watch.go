@@ -98,7 +98,7 @@ func (w *watch) hasFailure() bool {
 func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (changed bool) {
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
 	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address(), RunsProgram: c.duty.ClientCheck.RunsProgram()}
-	tested.Unbound = in.unbound
+	tested.Unbound, tested.Unfinished = in.unbound, w.expected == unfinished
 	if !m.verdict.ByListener && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.verdict.State
 	}
@@ -124,9 +124,9 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	var found []problem.Problem
 	switch w.expected {
 	case failing:
-		found = w.lasting(tested.Contradiction(problem.ReachedAnyway, len(w.problems) > 0), contradictsAfter, now)
+		found = w.contradiction(tested, now)
 	case unfinished:
-		found = w.lasting(tested.Contradiction(problem.ReachedEarly, false), 0, now)
+		found = w.earlyService(tested, now)
 	default:
 		found = w.failures(tested, now)
 	}
@@ -147,17 +147,34 @@ func (w *watch) failures(tested availability.ClientCheck, now time.Time) []probl
 	return found
 }
 
-// lasting returns the problem of a service that should fail, if it has not for some time.
-func (w *watch) lasting(found []problem.Problem, after time.Duration, now time.Time) []problem.Problem {
-	isAwaited := len(w.replies) == 0 && now.Sub(w.confirmed) < repliesCount // the first result
-	if len(found) == 0 && !isAwaited {
+// contradiction returns the problem of a service that should fail, and has not for a while.
+func (w *watch) contradiction(tested availability.ClientCheck, now time.Time) []problem.Problem {
+	found := tested.Contradiction(len(w.problems) > 0)
+	if len(found) == 0 && !w.awaitsFirstResult(now) {
 		w.failed = now
 	}
-	if len(found) == 0 || now.Sub(w.failed) < after {
+	if len(found) == 0 || now.Sub(w.failed) < contradictsAfter {
 		return nil
 	}
 	found[0].Since = w.failed
 	return found
+}
+
+// earlyService returns the problems of a host that is still taking over. Failures are expected until a test
+// succeeds. From then on, they count as at an active host.
+func (w *watch) earlyService(tested availability.ClientCheck, now time.Time) []problem.Problem {
+	if len(w.problems) == 0 && !tested.HasSuccess() {
+		if !w.awaitsFirstResult(now) {
+			w.failed = now
+		}
+		return nil
+	}
+	reached := problem.ReachedEarly.With(problem.Tests{Alias: tested.Alias, Address: tested.Address, Since: w.failed})
+	return append([]problem.Problem{reached}, w.failures(tested, now)...)
+}
+
+func (w *watch) awaitsFirstResult(now time.Time) bool {
+	return len(w.replies) == 0 && now.Sub(w.confirmed) < repliesCount
 }
 
 // beginning returns since when a problem lasts. One that replaces another one does not reach back
@@ -166,7 +183,9 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 	if i := slices.IndexFunc(w.problems, func(known problem.Problem) bool { return isSame(known, p) }); i >= 0 {
 		return w.problems[i].Since
 	}
-	replaces := slices.ContainsFunc(w.problems, func(known problem.Problem) bool { return known.Code != problem.FailsAtTimes.Code })
+	replaces := slices.ContainsFunc(w.problems, func(known problem.Problem) bool {
+		return known.Code != problem.FailsAtTimes.Code && known.Code != problem.ReachedEarly.Code // these stand beside others
+	})
 	isUndated := isUntested(p) && p.Since.IsZero()
 	if isUndated || replaces && p.Since.Before(w.judged) {
 		return w.judged
@@ -180,7 +199,7 @@ func (w *watch) keepsVerdict() bool { return w.expected != working && len(w.prob
 // verdict returns what failed tests mean for clients.
 func (w *watch) verdict(now time.Time) verdict {
 	for _, p := range w.problems {
-		if p.Harm() != problem.Harmless && w.expected == working {
+		if p.Harm() != problem.Harmless && w.expected != failing && p.Code != problem.ReachedEarly.Code {
 			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since), ByListener: w.byListener}
 		}
 	}

@@ -155,7 +155,8 @@ func (x *Duty) takeoverRow() problem.Typed[problem.AliasDetail] {
 func (x *Duty) noteFailure(why cause.Cause) {
 	row := x.takeoverRow()
 	_, duty, _ := x.Records.Service(x.name)
-	if isRepair := duty == catalog.DutyActive && x.db == nil; isRepair || why.Is(cause.Dying) || why.Is(cause.UnitDies) {
+	isRepair := duty == catalog.DutyActive && x.db == nil && !x.cfg.Load().Cloud.IsSet() // a cloud follows a host that is active already
+	if isRepair || why.Is(cause.Dying) || why.Is(cause.UnitDies) {
 		row = problem.FailedInService
 	}
 	x.failure.Store(new(row.With(problem.AliasDetail{Alias: x.name, Detail: why.String(), Since: time.Now()})))

@@ -105,13 +105,13 @@ func (f Finding) repeats(other Finding) bool {
 		return false
 	}
 	sameServices := f.Alias == other.Alias && slices.Equal(f.Aliases, other.Aliases)
-	return f.Code == other.Code && sameServices && withoutChance(f.anyHost) == withoutChance(other.anyHost)
+	return f.Code == other.Code && sameServices && withoutVolatileParts(f.anyHost) == withoutVolatileParts(other.anyHost)
 }
 
-// chance matches what differs between the errors of two hosts with one fault: the ID of a process, and the time of a check.
-var chance = regexp.MustCompile(`\bprocess \d+|\bcurrent time \S+`)
+// volatileParts matches what differs between the errors of two hosts with one fault: the ID of a process, and the time of a check.
+var volatileParts = regexp.MustCompile(`\bprocess \d+|\bcurrent time \S+`)
 
-func withoutChance(w problem.Words) problem.Words {
-	w.Reason = chance.ReplaceAllString(w.Reason, "")
+func withoutVolatileParts(w problem.Words) problem.Words {
+	w.Reason = volatileParts.ReplaceAllString(w.Reason, "")
 	return w
 }

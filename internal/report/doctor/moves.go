@@ -35,7 +35,8 @@ func (x *search) adviseMoves(services []Service) {
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
 			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
-			if problem.AnswersWithError.In(f.Faults) && !x.isReplicated(f) {
+			mayBeLocal := problem.AnswersWithError.In(f.Faults) || problem.ListensElsewhere.In(f.Faults)
+			if mayBeLocal && !x.isReplicated(f) {
 				f.Besides = strings.TrimSpace(f.Besides + " " + x.moveAdvice(f))
 			}
 		case f.Code == problem.NoBackend.Code && !slices.ContainsFunc(standbys, lacksBackend):

@@ -192,7 +192,8 @@ func (s *States) Update(look Look) []Entry {
 				c.unnoticed = look.Time.Sub(c.since).Round(time.Millisecond).Seconds()
 			}
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
-			c.afterService = c.isVacancy() && wasHere && before.isServed() && c.changed.After(before.changed)
+			isVacantToOthers := c.isVacancy() || standing.Unfinished && c.state == availability.Down
+			c.afterService = isVacantToOthers && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
 			c.bridge(before)
 		}

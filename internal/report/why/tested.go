@@ -1,7 +1,6 @@
 package why
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -79,19 +78,11 @@ func (s *story) excuseChecks() {
 
 // addEarlyService lets a tenure begin when testers got the service from its host, if that was before the end of the takeover.
 func (s *story) addEarlyService() {
-	for _, r := range slices.Backward(s.serviceRecords()) {
-		if !r.hasCause(problem.ReachedEarly.Code) {
-			continue
+	for _, r := range selected(s.serviceRecords(), func(r *record) bool { return r.hasCause(problem.ReachedEarly.Code) }) {
+		hasRecord := func(t *tenure) bool { return t.node == r.event.Node && span{t.began(), t.to}.has(r.event.Time) }
+		if t := last(s.tenures, hasRecord); t != nil {
+			t.from = earliest(t.from, latest(r.from, t.began()))
 		}
-		t := last(s.tenures, func(t *tenure) bool { return t.node == r.event.Node && span{t.began(), t.to}.has(r.event.Time) })
-		if t == nil {
-			continue
-		}
-		if earliest(t.from, t.to).Sub(r.to) > lookDelay {
-			detail := fmt.Sprintf("%s had not finished taking over %s, and no client-check succeeded there", s.name(t.node), s.alias)
-			t.lapses = append(t.lapses, &lapse{span{r.to, t.from}, Reason{Code: Unserved, Node: t.node, Detail: detail}})
-		}
-		t.from = earliest(t.from, latest(r.from, t.began()))
 	}
 }
 

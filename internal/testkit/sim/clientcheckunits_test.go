@@ -27,7 +27,7 @@ func TestServedWhileHookFails(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Hosts[1].FailHooks(true)
 		served, taker, tester := unfinishedTakeover(t, c), c.Hosts[1], c.Hosts[2]
-		c.Within(2*time.Second, "degraded", hasState(t, tester, availability.Degraded, "server-02 has not finished taking over"))
+		c.Within(2*time.Second, "degraded", hasState(t, tester, availability.Degraded, "server-02 has begun to serve"))
 		for range 20 {
 			time.Sleep(time.Second)
 			if state := stateOn(t, tester); state != availability.Degraded {
@@ -37,13 +37,13 @@ func TestServedWhileHookFails(t *testing.T) {
 		wantWords(t, whyText(t, tester), "is degraded for 2", "Cause: server-02 failed to take over", "!DOWN", "!active on no host")
 
 		blocked := time.Now()
-		blockAt(c, taker, sim.Refused)
+		blockAt(c, taker, sim.Dropped)
 		time.Sleep(10 * time.Second)
 		if v := tester.Core().Assess(t.Context()).Verdict(); v.State != availability.Down || v.Since.Sub(blocked).Abs() > 2*time.Second {
 			t.Errorf("the verdict is %q, since %v after the firewall", v.Text, v.Since.Sub(blocked))
 		}
 		wantWords(t, whyText(t, tester), "active on no host since "+served.UTC().Format(time.TimeOnly))
-		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "succeeds there.\n         on-activate failed on server-02", "!meanwhile")
+		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "taking over.\n         on-activate failed on server-02", "!meanwhile")
 
 		opened := time.Now()
 		blockAt(c, nil, sim.Open)
@@ -70,6 +70,23 @@ func TestServedWhileUnitStarts(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		wantPeriod(t, tester, availability.Down, stopped, listens)
 		wantPeriod(t, tester, availability.Degraded, listens, stopped.Add(startTakes))
+		return taker
+	})
+}
+
+// TestPowerLossWhileHookFails: the outage has that cause, and begins only then.
+func TestPowerLossWhileHookFails(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		taker := c.Hosts[1]
+		taker.FailHooks(true)
+		served := unfinishedTakeover(t, c)
+		time.Sleep(25 * time.Second)
+		taker.Kill()
+		time.Sleep(time.Minute)
+		taker.FailHooks(false)
+		taker.Start()
+		time.Sleep(time.Minute)
+		wantWords(t, historySince(t, c.Hosts[2], served), "1 outage", "was degraded for", "Cause: the daemon on server-02")
 		return taker
 	})
 }

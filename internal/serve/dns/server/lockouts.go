@@ -77,7 +77,7 @@ func (l *lockouts) problems(p *policy) []problem.Problem {
 	return l.raised.Problems()
 }
 
-// RecallPermissions takes those of the previous daemon. Call it before [Server.Run].
+// RecallPermissions watches for clients that the previous daemon has admitted, and this one refuses. Call it before [Server.Run].
 func (s *Server) RecallPermissions(before config.DNS) {
 	p := s.policy.Load()
 	p.earlier = earlierRules(&policy{rules: &local.Rules{DNS: before}}, p.rules)
