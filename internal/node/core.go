@@ -110,6 +110,7 @@ type Core struct {
 	duties     *duty.Duties
 	leases     *exclusive.Leases
 	vips       duty.VIPs
+	formerVIPs sync.Map // the alias of each address; see noteFormerVIPs
 	feed       control.Feed
 	removed    wake.Signal
 	keepDuties atomic.Bool // see Keep
@@ -212,7 +213,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Harmed:    look,
 		Virtual:   func(a netip.Addr) bool { return c.config().HasVIP(a) },
 		Ignores:   func(alias string) bool { return c.duties.IgnoresNeighbours(alias) },
-		Elsewhere: func(a netip.Addr) vip.Served { return c.duties.Elsewhere(a) },
+		Elsewhere: c.whereServed,
 	})
 	duties := duty.New(duty.Options{
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,

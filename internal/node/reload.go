@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -161,7 +160,7 @@ func (c *Core) take(file *config.Config) error {
 		c.log.Info("setting changed", "key", d.Key, "old", cmp.Or(d.Old, "(none)"), "new", cmp.Or(d.New, "(none)"))
 		keys[i] = d.Key
 	}
-	c.journal.Add(journal.Entry{Event: journal.Reloaded, Why: strings.Join(keys, ", "), Keys: keys, Dropped: droppedVIPs(now, next)})
+	c.journal.Add(journal.Entry{Event: journal.Reloaded, Why: strings.Join(keys, ", "), Keys: keys, Dropped: c.noteFormerVIPs(now, next)})
 	var waiting []string
 	for _, d := range config.Diff(next, file) {
 		c.log.Warn("setting takes effect after a restart", "key", d.Key, "now", cmp.Or(d.Old, "(none)"), "file", cmp.Or(d.New, "(none)"),
@@ -175,29 +174,6 @@ func (c *Core) take(file *config.Config) error {
 	}
 	c.log.Info("reloaded", "changes", len(changes))
 	return nil
-}
-
-// maxDropped bounds the addresses in the entry of a reload.
-const maxDropped = 100
-
-// droppedVIPs returns the virtual IPs that aliases lose, although they stay in the file.
-func droppedVIPs(now, next *config.Config) map[string][]netip.Addr {
-	staying := map[string][]config.VIP{}
-	for _, d := range next.Duties {
-		staying[d.Name] = d.VIPs
-	}
-	dropped, count := map[string][]netip.Addr{}, 0
-	for _, d := range now.Duties {
-		kept, stays := staying[d.Name]
-		for _, v := range d.VIPs {
-			isSame := func(other config.VIP) bool { return other.Prefix.Addr() == v.Prefix.Addr() }
-			if stays && count < maxDropped && !slices.ContainsFunc(kept, isSame) {
-				dropped[d.Name] = append(dropped[d.Name], v.Prefix.Addr())
-				count++
-			}
-		}
-	}
-	return dropped
 }
 
 func (c *Core) reloadLog(now, next *config.Config) (commit, undo func(), err error) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -267,4 +268,34 @@ func TestStaleNeighbour(t *testing.T) {
 	run(t, "ip", "-n", router, "neigh", "del", vip, "dev", "eth0")
 	c.wantAnswer(t, "the entry is cleared", two, time.Minute)
 	two.says(t, "web was degraded for about", "why", "web", "--since", "1h")
+}
+
+// TestMistypedVIP: a reload gives the service another address on all hosts, and its clients stay at the former one.
+func TestMistypedVIP(t *testing.T) {
+	parallel(t)
+	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
+	const mistyped, activeMAC = "10.0.0.110", "02:00:00:00:00:11"
+	client := l.plug(t, "client", "10.0.0.30")
+	run(t, "ip", "-n", all[0].ns, "link", "set", "eth0", "address", activeMAC)
+	run(t, "ip", "netns", "exec", all[0].ns, "sh", "-c", "echo 0 > /proc/sys/net/ipv4/ip_forward")
+	run(t, "ip", "-n", client, "neigh", "replace", vip, "lladdr", activeMAC, "dev", "eth0", "nud", "permanent") // however slow the test is
+	c := newClient(t, client)
+	for _, h := range all {
+		h.startWeb(t)
+		h.startDaemon(t)
+	}
+	c.wantAnswer(t, "the first start", all[0], time.Minute)
+	all[1].tableShows(t, "Standby")
+	change := func(from, to string) {
+		for _, h := range all {
+			h.editFile(t, func(file string) string { return strings.ReplaceAll(file, from, to) })
+		}
+	}
+
+	change(vip, mistyped)
+	all[1].says(t, "web is degraded … clients have used "+vip+" since a reload took it from web", "status")
+	all[1].says(t, "web is degraded", "why", "web", "--since", "1h")
+	change(mistyped, vip)
+	c.wantAnswer(t, "the address is back", all[0], time.Minute)
+	all[1].says(t, "web was degraded for about", "why", "web", "--since", "1h")
 }

@@ -131,11 +131,13 @@ type heard struct {
 	probed    time.Time
 	silences  silences
 	handshake handshake
+	serial    uint64 // of the latest heartbeat to that node
 }
 
 // run is a process that sent heartbeats.
 type run struct {
 	id          uint64
+	arrivals    arrivals
 	number      uint64 // of its latest heartbeat
 	version     uint64 // of the record set in its first heartbeat, and in the first one after a silence
 	first, last time.Time
@@ -298,6 +300,10 @@ func (h *heartbeats) next(to catalog.Owner, own *catalog.Set, now time.Time) hea
 	defer h.mu.Unlock()
 	h.number++
 	b := heartbeat{from: h.self, process: process{h.process, now.Sub(h.started)}, number: h.number, set: infoOf(own)}
+	if p := h.heard[to]; p != nil {
+		p.serial++
+		b.serial = p.serial
+	}
 	if r := h.to[to]; r != nil {
 		b.every, b.answer = r.every, r.answer
 		if r.isBack(now) {
@@ -357,6 +363,7 @@ func (h *heartbeats) receive(b heartbeat, now time.Time) (changed bool) {
 		h.heard[b.from] = p
 	}
 	r := p.find(b.process.id, now)
+	r.arrivals.note(b.serial)
 	if b.number <= r.number {
 		return false // a late packet, or a recorded one
 	}

@@ -28,6 +28,7 @@ import (
 //	  bool    answer = 9;           // the sender wants no heartbeats from the receiver
 //	  uint64  echo = 10;            // the number of the latest heartbeat of the first process in hears
 //	  bool    undecided = 11;       // the sender may yet release duties because of the receiver; see handshake.go
+//	  uint64  serial = 12;          // rises by one with each heartbeat to the receiver; 0: not counted
 //	}
 //	message Process {
 //	  fixed64 process = 1;
@@ -45,6 +46,7 @@ type heartbeat struct {
 
 	echo      uint64
 	undecided bool
+	serial    uint64
 }
 
 // process is one run of a daemon. Its age shows which of two started first, without comparing
@@ -77,7 +79,7 @@ func (h heartbeat) encode() []byte {
 	if h.undecided {
 		b = wire.AppendUint(b, 11, 1)
 	}
-	return b
+	return wire.AppendUint(b, 12, h.serial)
 }
 
 func milliseconds(age time.Duration) uint64 { return uint64(min(age, maxAge).Milliseconds()) }
@@ -85,7 +87,7 @@ func milliseconds(age time.Duration) uint64 { return uint64(min(age, maxAge).Mil
 // decodeHeartbeat parses what follows the header. Fields of later releases are skipped.
 func decodeHeartbeat(b []byte) (heartbeat, error) {
 	var h heartbeat
-	err := wire.Fields(b, 11, func(n protowire.Number) bool { return n == 6 }, func(f wire.Field) error {
+	err := wire.Fields(b, 12, func(n protowire.Number) bool { return n == 6 }, func(f wire.Field) error {
 		var err error
 		var v []byte
 		switch f.Number {
@@ -121,6 +123,8 @@ func decodeHeartbeat(b []byte) (heartbeat, error) {
 			var v uint64
 			v, err = f.Uint(1)
 			h.undecided = v == 1
+		case 12:
+			h.serial, err = f.Uint(math.MaxInt64)
 		}
 		return err
 	})

@@ -7,12 +7,12 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file finds a service that fails a share of its requests. Its tests seldom fail twice in a row, so it is hardly ever down or degraded.
+// This file finds a service that fails a share of its requests. Each test that succeeds makes it up again.
 
 // GlitchWindow is how long a glitch counts.
 const GlitchWindow = 30 * time.Second
 
-// Glitches are the recent tests of one host that failed between two that succeeded.
+// Glitches are the recent times at which tests of one host failed between two that succeeded.
 type Glitches struct {
 	times []time.Time
 	// Error is that of the latest one.

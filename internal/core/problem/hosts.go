@@ -112,8 +112,8 @@ var (
 	})
 	VoterAbsent = Define[OfPeers](Row{
 		Code: "voter-absent", Kind: KindArbiter, Severity: Info,
-		Title: "a voter is no host of the cluster", Reason: "{peers}",
-		Remedy: "If it is new, start its daemon. If it is gone for good, put another host in its place in voters, restart the daemons, and run: mrkmctl replace-voter OLD,NEW",
+		Title: "a voter is not in the cluster", Reason: "{peers}",
+		Remedy: "If it is new, or is not back after a restart of all hosts, start its daemon. If it is gone for good, put another host in its place in voters, restart the daemons, and run: mrkmctl replace-voter OLD,NEW",
 	})
 	VoterMissing = Define[None](Row{
 		Code: "voter-missing", Kind: KindArbiter, Severity: Warning,

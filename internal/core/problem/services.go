@@ -162,6 +162,14 @@ var (
 		Remedy: "Clear the ARP or NDP entry for {address} on that machine, which may be a router, and let it accept gratuitous ARP. " +
 			"Or run mrkmctl move {alias} {host} to move back.",
 	})
+	// FormerVIP harms clients while their packets arrive. After that, nothing shows whether they still try.
+	FormerVIP = Define[Retired](Row{
+		Code: "former-vip", Kind: KindConfiguration, Severity: Warning, MayHarm: true, NoticedLate: true, EndsLate: true,
+		Title:  "clients have used {address} since a reload took it from {alias}",
+		Reason: "{host} has dropped their packets, which came from the MAC address {mac}",
+		Remedy: "Put {address} back into vip on each host, and reload. If the change was intended, correct these clients. " +
+			"This warning ends 5 minutes after their last packet.",
+	})
 	VIPOccupied = Define[AliasDetail](Row{
 		Code: "vip-occupied", Kind: KindContested, Severity: Warning, Effect: Stops, After: 5 * time.Second, Journaled: true,
 		Title: "{host} cannot add the virtual IPs of {alias}", Reason: "{detail}",
@@ -273,4 +281,11 @@ type Removal struct {
 	Alias, Name string
 	Address     netip.Addr
 	Since       time.Time
+}
+
+// Retired is a former virtual IP of an alias, with the machine that sends packets to it.
+type Retired struct {
+	Alias, MAC string
+	Address    netip.Addr
+	Since      time.Time
 }

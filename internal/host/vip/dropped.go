@@ -18,7 +18,7 @@ import (
 // sought describes the packets to look for, besides their destination.
 type sought struct {
 	link int // they arrive at this interface; another network may have the same addresses
-	// active is the host that has the address. Its packets do not count: it sends them on purpose, as a balancer with direct server return.
+	// active is the host that has the address, if any. Its packets do not count: it sends them on purpose, as a balancer with direct server return.
 	active netip.Addr
 }
 
@@ -63,7 +63,7 @@ func (k *kernel) Dropped(ctx context.Context, wanted map[netip.Addr]sought) map[
 	}
 	var isActive memo[pair, bool]
 	maps.DeleteFunc(senders, func(ip netip.Addr, from net.HardwareAddr) bool {
-		return IsLocal(ip) || isActive.get(pair{wanted[ip].active, string(from)}, func(p pair) bool { return k.IsAt(p.host, from) })
+		return IsLocal(ip) || isActive.get(pair{wanted[ip].active, string(from)}, func(p pair) bool { return p.host.IsValid() && k.IsAt(p.host, from) })
 	})
 	return senders
 }

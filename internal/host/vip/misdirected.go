@@ -14,12 +14,15 @@ import (
 // A router that ignores announcements keeps its ARP entry, and sends the clients of a virtual IP to the former host. The active host and
 // its testers see nothing wrong. Only the former host can prove it: packets for the address still arrive at its own link address, and
 // it drops them. So it looks for such packets for a while after it has lost an address. It reports them, and changes nothing.
+// The same packets show the clients of an address that the files no longer have.
 
 const (
 	// releasedFor is how long this host looks for packets after the release, and after the latest one.
 	releasedFor = 5 * time.Minute
 	// misdirectedAfter is how long packets have to come while another host is active. Its burst of announcements takes 5 s.
 	misdirectedAfter = 6 * time.Second
+	// retiredAfter is that time for an address that no host has. The last client checks at it end sooner.
+	retiredAfter = 3 * time.Second
 	// lookFor is the length of one look. Each has sockets of its own, so no packet is older.
 	lookFor = time.Second
 	// lookPause leaves an address out after a packet. So a flood costs little, and does not hide the packets for other addresses.
@@ -38,10 +41,17 @@ type released struct {
 // Served is where clients should find a virtual IP. The zero value: nowhere, or the neighbours do not decide that.
 type Served struct {
 	Alias string
-	Host  netip.Addr
+	Host  netip.Addr // zero: the alias no longer has that address
 }
 
-func (r *released) isMisdirected() bool { return r.last.Sub(r.first) >= misdirectedAfter }
+func (s Served) isRetired() bool { return s.Alias != "" && !s.Host.IsValid() }
+
+func (r *released) isMisdirected() bool {
+	if r.isRetired() {
+		return r.last.Sub(r.first) >= retiredAfter
+	}
+	return r.last.Sub(r.first) >= misdirectedAfter
+}
 
 // noteReleased notes that a virtual IP has left an interface.
 func (m *Manager) noteReleased(a address) {
@@ -98,8 +108,10 @@ func (m *Manager) toLookFor(served map[netip.Addr]Served) map[netip.Addr]sought 
 	defer m.mu.Unlock()
 	wanted := map[netip.Addr]sought{}
 	for ip, r := range m.released {
-		isElsewhere, silence := served[ip].Host.IsValid() && m.held[ip] == nil, time.Since(r.last)
-		if !isElsewhere || silence >= problem.Misdirected.Lingers {
+		isElsewhere, silence := served[ip] != Served{} && m.held[ip] == nil, time.Since(r.last)
+		// Packets for a retired address end with the ARP entry of their sender, although its clients still fail.
+		isOver := silence >= problem.Misdirected.Lingers && !(r.isRetired() && r.isMisdirected())
+		if !isElsewhere || isOver || r.isRetired() != served[ip].isRetired() {
 			if r.isMisdirected() {
 				m.Harmed.Set()
 			}
@@ -119,14 +131,20 @@ func (m *Manager) noteDropped(senders map[netip.Addr]net.HardwareAddr) {
 	now := time.Now()
 	for ip, from := range senders {
 		r := m.released[ip]
-		if r == nil || !r.Host.IsValid() { // this host has had it again meanwhile
+		if r == nil || r.Served == (Served{}) { // this host has had it again meanwhile
 			continue
 		}
 		known := r.isMisdirected()
 		if r.from, r.last, r.until = from, now, now.Add(releasedFor); r.first.IsZero() {
 			r.first = now
 		}
-		if r.isMisdirected() && !known {
+		switch {
+		case known || !r.isMisdirected():
+		case r.isRetired():
+			m.Log.Warn("packets still arrive for a virtual IP that the service no longer has: correct vip, or these clients",
+				"alias", r.Alias, "address", ip, "link_address", from.String(), "problem", problem.FormerVIP.Code)
+			m.Harmed.Set()
+		default:
 			m.Log.Warn("packets for a virtual IP that another host has still arrive here, and get lost: clear the ARP entry on the machine that sends them",
 				"alias", r.Alias, "address", ip, "link_address", from.String(), "problem", problem.Misdirected.Code)
 			m.Harmed.Set()
@@ -137,7 +155,15 @@ func (m *Manager) noteDropped(senders map[netip.Addr]net.HardwareAddr) {
 // misdirected returns the problems of the released addresses.
 func (m *Manager) misdirected() (all []problem.Problem) {
 	for _, ip := range slices.SortedFunc(maps.Keys(m.released), netip.Addr.Compare) {
-		if r := m.released[ip]; r.isMisdirected() {
+		switch r := m.released[ip]; {
+		case !r.isMisdirected():
+		case r.isRetired():
+			p := problem.FormerVIP.With(problem.Retired{Alias: r.Alias, Address: ip, MAC: r.from.String(), Since: r.first})
+			if time.Since(r.last) < problem.Misdirected.Lingers {
+				p.Clients = problem.SomeClients
+			}
+			all = append(all, p)
+		default:
 			all = append(all, problem.Misdirected.With(problem.Sender{Alias: r.Alias, Address: ip, MAC: r.from.String(), Peer: r.Host, Since: r.first}))
 		}
 	}

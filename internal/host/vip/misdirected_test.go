@@ -35,6 +35,7 @@ type formerHost struct {
 	*Manager
 	machine *machine
 	vacant  atomic.Bool
+	retired atomic.Bool
 }
 
 func afterRelease(t *testing.T, test func(f *formerHost)) {
@@ -44,6 +45,9 @@ func afterRelease(t *testing.T, test func(f *formerHost)) {
 		m.Elsewhere = func(netip.Addr) Served {
 			if f.vacant.Load() {
 				return Served{}
+			}
+			if f.retired.Load() {
+				return Served{Alias: "db"}
 			}
 			return Served{"db", netip.MustParseAddr("10.0.0.2")}
 		}
@@ -91,6 +95,22 @@ func (f *formerHost) after(d time.Duration, reported bool) {
 	if reported && (len(all) != 1 || !isRight(all[0])) || !reported && len(all) > 0 {
 		f.Fatalf("after %v: %v", d, all)
 	}
+}
+
+// TestFormerVIP: the packets end with the ARP entry of their sender. That ends the harm, and not yet the warning.
+func TestFormerVIP(t *testing.T) {
+	afterRelease(t, func(f *formerHost) {
+		f.retired.Store(true)
+		f.after(2*time.Second, false)
+		for _, harm := range []problem.Harm{problem.SomeClients, problem.Harmless} {
+			time.Sleep(time.Minute)
+			if all := f.Problems(); len(all) != 1 || all[0].Code != problem.FormerVIP.Code || all[0].Harm() != harm {
+				f.Errorf("want the harm %v: %v", harm, all)
+			}
+			f.routerSends(false)
+		}
+		f.after(releasedFor, false)
+	})
 }
 
 func TestMisdirected(t *testing.T) {

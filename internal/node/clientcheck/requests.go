@@ -48,7 +48,7 @@ type result struct {
 	Error      string        `json:"error,omitempty"`
 	// Answered reports that the server has answered the latest test that failed.
 	Answered bool `json:"answered,omitempty"`
-	// Glitches counts the recent tests that failed between two that succeeded. GlitchError is that of the latest one.
+	// Glitches counts how often tests have lately failed between two that succeeded. GlitchError is that of the latest one.
 	Glitches    int    `json:"glitches,omitempty"`
 	GlitchError string `json:"glitch_error,omitempty"`
 }

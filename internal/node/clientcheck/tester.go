@@ -49,9 +49,10 @@ type series struct {
 	// failures is how many tests in a row have failed, and failingSince when the first of them began.
 	failures     int
 	failingSince time.Time
-	// hasSucceeded reports that a test of this series has. The glitches include those at earlier active hosts.
-	hasSucceeded bool
-	glitches     availability.Glitches
+	// succeedingSince is when the latest row of successes began; zero: no test of this series has succeeded.
+	succeedingSince time.Time
+	// glitches include those at earlier active hosts.
+	glitches availability.Glitches
 }
 
 // seriesID differs if earlier results say nothing about the present.
@@ -160,15 +161,24 @@ func (s *series) next(id seriesID) *series {
 	return &series{id: id, glitches: s.glitches}
 }
 
-// add notes the result of a test. One that a later test has overtaken is out of date.
+// add notes the result of a test. One that a later test has overtaken is out of date,
+// but it can be a glitch: with lost packets, one test times out while the next ones succeed.
 func (s *series) add(began time.Time, err error) {
 	if began.Before(s.latest) {
+		if hasFailed := err != nil && !errors.Is(err, check.ErrUnknown); hasFailed && s.err == nil && began.After(s.succeedingSince) {
+			s.glitches.Add(began, err.Error())
+			s.succeedingSince = s.latest // the tests that hung with it are the same glitch
+		}
 		return
 	}
-	if err == nil && s.failures == 1 && s.hasSucceeded {
-		s.glitches.Add(s.latest, s.err.Error())
+	hasSucceeded := !s.succeedingSince.IsZero()
+	if err == nil && s.failures > 0 && hasSucceeded {
+		s.glitches.Add(s.failingSince, s.err.Error())
 	}
-	s.latest, s.err, s.hasSucceeded = began, err, s.hasSucceeded || err == nil
+	if err == nil && (s.err != nil || !hasSucceeded) {
+		s.succeedingSince = began
+	}
+	s.latest, s.err = began, err
 	if err == nil || errors.Is(err, check.ErrUnknown) {
 		s.failures = 0
 		return

@@ -195,6 +195,7 @@ func (c *Commands) networkProblems() []problem.Problem {
 		if m.Owner == v.Self() || !isWatched && m.Status != catalog.Dead || !c.Peers.ServesRequests(m.Owner) {
 			continue // its silence means nothing
 		}
+		lost, sent := c.Gossip.LostHeartbeats(m.Owner)
 		switch noRoute := c.routeProblem(m); {
 		case noRoute != "":
 			all = append(all, problem.NoRoute.With(problem.PathFault{Peer: m.Owner, Port: port, Detail: noRoute}))
@@ -204,6 +205,8 @@ func (c *Commands) networkProblems() []problem.Problem {
 			all = append(all, problem.Deaf.With(problem.PathFault{Peer: m.Owner, Port: port}))
 		case m.Status == catalog.Alive && time.Since(life.Last) > unheardAfter:
 			all = append(all, problem.Unheard.With(problem.PathFault{Peer: m.Owner, Port: port}))
+		case m.Status == catalog.Alive && lost > 0:
+			all = append(all, problem.HeartbeatLoss.With(problem.PathLoss{Peer: m.Owner, Lost: lost, Sent: sent}))
 		}
 	}
 	return all

@@ -108,8 +108,9 @@ func (f Finding) repeats(other Finding) bool {
 	return f.Code == other.Code && sameServices && withoutVolatileParts(f.anyHost) == withoutVolatileParts(other.anyHost)
 }
 
-// volatileParts matches what differs between the errors of two hosts with one fault: the ID of a process, and the time of a check.
-var volatileParts = regexp.MustCompile(`\bprocess \d+|\bcurrent time \S+`)
+// volatileParts matches what differs between the errors of two hosts with one fault: the ID of a process, the time
+// of a check, and whether the check or its socket has noticed a timeout first.
+var volatileParts = regexp.MustCompile(`\bprocess \d+|\bcurrent time \S+|\btimed out: `)
 
 func withoutVolatileParts(w problem.Words) problem.Words {
 	w.Reason = volatileParts.ReplaceAllString(w.Reason, "")

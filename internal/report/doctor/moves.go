@@ -19,18 +19,16 @@ import (
 func (x *search) adviseMoves(services []Service) {
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
 	for _, s := range services {
-		if harmAfter[s.Name] = x.harmAfterMove(s); harmAfter[s.Name] < problem.AllClients {
-			byName[s.Name] = s.Service
-		}
+		next, _ := s.Next()
+		byName[s.Name], harmAfter[s.Name] = s.Service, x.harmOn(next, s.Service)
 	}
 	for _, f := range x.found {
 		standbys := moveTargets(byName[f.Alias], f.Host)
-		lacksBackend := func(c roster.Candidate) bool {
-			return !x.hosts[c.Address].hasBackend(f.Arguments["listener"], x.failingBackends(f))
-		}
 		switch {
 		case availability.IsOfResolver(f.Problem):
 			x.adviseOtherResolver(f, byName, harmAfter)
+		case f.Code == problem.NoBackend.Code:
+			x.adviseOtherListener(f, byName[f.Alias])
 		case len(standbys) == 0:
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
@@ -39,11 +37,29 @@ func (x *search) adviseMoves(services []Service) {
 			if mayBeLocal && !x.isReplicated(f) {
 				f.Besides = strings.TrimSpace(f.Besides + " " + x.moveAdvice(f))
 			}
-		case f.Code == problem.NoBackend.Code && !slices.ContainsFunc(standbys, lacksBackend):
-			const offer = "A backend passes the check of the standbys. To try one of them: mrkmctl move {alias}"
-			f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 		}
 	}
+}
+
+// adviseOtherListener offers a move to the standbys that have a backend for a listener, and no fault that stops all clients.
+func (x *search) adviseOtherListener(f *fault, s roster.Service) {
+	active := slices.IndexFunc(s.Candidates, func(c roster.Candidate) bool { return c.HasDuty() && slices.Contains(f.hosts, c.Address) })
+	if active < 0 {
+		return
+	}
+	standbys := moveTargets(s, s.Candidates[active].Address)
+	working := slices.DeleteFunc(slices.Clone(standbys), func(c roster.Candidate) bool {
+		return !x.hosts[c.Address].hasBackend(f.Arguments["listener"], x.failingBackends(f)) || x.harmOn(c, s) == problem.AllClients
+	})
+	if len(working) == 0 {
+		return
+	}
+	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move {alias}"
+	if next, _ := s.Next(); len(working) < len(standbys) || x.harmOn(next, s) == problem.AllClients {
+		name := x.name(working[0].Address)
+		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move {alias} " + string(shell.Word(name))
+	}
+	f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 }
 
 // isReplicated reports whether a fault is of a database. Its replicas have the same users and tables, so they would give the same answer.
@@ -52,10 +68,9 @@ func (x *search) isReplicated(f *fault) bool {
 	return found
 }
 
-// harmAfterMove returns the worst that clients would meet on the next host: a problem of their service, of a
+// harmOn returns the worst that clients would meet on another host: a problem of their service, of a
 // listener at its virtual IPs, or of the resolver that they use. On a standby, it harms no service yet.
-func (x *search) harmAfterMove(s Service) (worst problem.Harm) {
-	next, _ := s.Next()
+func (x *search) harmOn(next roster.Candidate, s roster.Service) (worst problem.Harm) {
 	if next.KeepsTurn { // it cannot serve them
 		return problem.AllClients
 	}
@@ -102,7 +117,7 @@ func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service,
 		if len(standbys) == 0 || slices.ContainsFunc(standbys, func(c roster.Candidate) bool { return !x.resolvesFor(c.Address, alias) }) {
 			continue
 		}
-		if isOfUpstream && harmAfter[alias] != problem.Harmless { // that is a mere try, too
+		if harm := harmAfter[alias]; harm == problem.AllClients || isOfUpstream && harm != problem.Harmless { // the latter is a mere try, too
 			continue
 		}
 		offer := "To try one: mrkmctl move " + string(shell.Word(alias))

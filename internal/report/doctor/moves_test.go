@@ -109,6 +109,19 @@ func TestMoveTowardsSmallFault(t *testing.T) {
 	}
 }
 
+// TestMoveToOnlyHostWithBackend: the next host lacks a backend, too, so the command names a later one.
+func TestMoveToOnlyHostWithBackend(t *testing.T) {
+	s := newStory(t)
+	s.read("service shop web-1:standby web-2:active web-3:standby")
+	s.read(`facts web-3 {"listeners":[{"name":"front","backends":[{"ready":true,"passed_ago":1}]}]}`)
+	s.read("raise web-1 no-backend listener=front alias=shop")
+	s.read("raise web-2 no-backend listener=front alias=shop")
+	s.outcome()
+	if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); !strings.Contains(advice, "mrkmctl move shop web-3") {
+		t.Errorf("the advice is %q", advice)
+	}
+}
+
 // TestMoveNeedsNewerCheck: a standby has no clients, so it learns of a shared fault only at its next check.
 func TestMoveNeedsNewerCheck(t *testing.T) {
 	const fails = `{"status":"failing","error":"refused","failing_for":4}`

@@ -136,7 +136,7 @@ func (s *story) newIncident(when span, reasons ...Reason) *Incident {
 // because adds reasons to an incident of this story.
 func (s *story) because(in *Incident, reasons ...Reason) {
 	for _, r := range reasons {
-		r.again = s.again(r)
+		r.again = s.again(r, in.to)
 		in.add(r)
 	}
 }

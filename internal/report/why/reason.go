@@ -229,7 +229,7 @@ func (t *timeline) long(r Reason) string {
 }
 
 // again returns whether a reason can happen again, by what its host has recorded since; "": nothing is to say.
-func (s *story) again(r Reason) string {
+func (s *story) again(r Reason, incidentEnd time.Time) string {
 	since := func(kinds ...journal.Event) *Event {
 		return last(during(s.events, span{r.Time, forever}), func(e *Event) bool {
 			return e.Node == r.Node && (e.is(kinds...) || e.isFailure() && kinds[0] == journal.Active)
@@ -240,6 +240,9 @@ func (s *story) again(r Reason) string {
 		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.is(journal.Healthy) {
 			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.is(journal.Healthy) }
 			resolved := "Resolved at " + s.clock(e.Time)
+			if incidentEnd.Sub(e.Time) > slowTakeover { // clients have failed for longer
+				resolved = "The check on " + e.Name + " has passed since " + s.clock(e.Time)
+			}
 			if e.run.from.After(r.Time) { // the first result of a daemon has no entry if it passes
 				resolved += " at the latest"
 			}

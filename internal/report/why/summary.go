@@ -87,7 +87,7 @@ func (p *present) sayVacancy(outages []*outage) {
 		p.say("This host hears of no host on which %s is active. %s may be active: it does not respond.", p.Alias, silent[0])
 	case len(silent) > 1:
 		p.say("This host hears of no host on which %s is active. %s may be active: they do not respond.", p.Alias, strings.Join(silent, " or "))
-	case o != nil && !o.unsure:
+	case o != nil && !o.unsure && (!o.atMost || p.vacantSince(o).After(o.from)): // a last sign of life dates no release
 		p.say("%s has been active on no host %s.", p.Alias, p.since(p.vacantSince(o)))
 	default:
 		p.say("%s is active on no host.", p.Alias)
@@ -99,7 +99,7 @@ func (p *present) sayVacancy(outages []*outage) {
 		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	case silent != nil:
 		p.say("As far as this host knows, %s has counted as down since %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
-	case o.reasons[0].isSampled:
+	case o.reasons[0].isSampled, o.atMost:
 		p.say("%s was last known to work at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	default:
 		p.say("%s has counted as down since %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))

@@ -49,3 +49,22 @@ func TestSlowTesters(t *testing.T) {
 		return active
 	})
 }
+
+// TestSomeTestsTimeOut: a test that hangs counts, although later ones have succeeded before its timeout.
+func TestSomeTestsTimeOut(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		hiccup := func(length time.Duration) {
+			blockAt(c, active, sim.Stalled)
+			time.Sleep(length)
+			c.World.SetWays(nil)
+			time.Sleep(4 * time.Second)
+		}
+		hiccup(5 * time.Second)
+		c.Holds(35*time.Second, "one outage is over at once", hasState(t, active, availability.Up))
+		hiccup(time.Second)
+		hiccup(3 * time.Second)
+		c.Within(time.Second, "two are a warning", hasState(t, active, availability.Up, "fails now and then"))
+		return active
+	})
+}

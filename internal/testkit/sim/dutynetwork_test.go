@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
@@ -343,6 +344,17 @@ func TestOutageDatesFromLostVIPLink(t *testing.T) {
 		if v := c.Hosts[2].Core().Assess(t.Context()).Verdict(); v.Text != "mysql-server is DOWN" || v.Since.Sub(lost).Abs() > time.Second {
 			t.Errorf("the verdict is %q, since %v after the loss", v.Text, v.Since.Sub(lost))
 		}
+		return c.Hosts[0]
+	})
+}
+
+// TestLostHeartbeatsAreReported: nobody has to run mrkmctl doctor for that.
+func TestLostHeartbeatsAreReported(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Net.SetLoss(0.15)
+		c.Within(time.Minute, "a warning", hasState(t, c.Hosts[0], availability.Up, "get lost", "heartbeats have not arrived"))
+		c.Net.SetLoss(0)
+		c.Within(25*time.Second, "it ends", hasState(t, c.Hosts[0], availability.Up))
 		return c.Hosts[0]
 	})
 }
