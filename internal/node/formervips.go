@@ -10,23 +10,22 @@ import (
 
 // This file follows the virtual IPs that a reload has taken from their services.
 
-// noteFormerVIPs remembers such addresses, and returns them by alias.
-func (c *Core) noteFormerVIPs(now, next *config.Config) map[string][]netip.Addr {
-	dropped := droppedVIPs(now, next)
-	for alias, addresses := range dropped {
+// noteFormerVIPs remembers such addresses.
+func (c *Core) noteFormerVIPs(byAlias map[string][]netip.Addr) {
+	for alias, addresses := range byAlias {
 		for _, a := range addresses {
 			c.formerVIPs.Store(a, alias)
 		}
 	}
-	return dropped
 }
 
 // whereServed returns what has become of a virtual IP that this host has released. While other hosts still
 // have it in their files, that difference is the problem, and the packets can be those of their client checks.
 func (c *Core) whereServed(a netip.Addr) vip.Served {
-	alias, isFormer := c.formerVIPs.Load(a)
-	if isFormer && len(c.View().Addr(a)) == 0 && c.config().HasAlias(alias.(string)) {
-		return vip.Served{Alias: alias.(string)}
+	stored, _ := c.formerVIPs.Load(a)
+	alias, isFormer := stored.(string)
+	if isFormer && len(c.View().Addr(a)) == 0 && c.config().HasAlias(alias) && !c.duties.IgnoresNeighbours(alias) {
+		return vip.Served{Alias: alias}
 	}
 	return c.duties.Elsewhere(a)
 }

@@ -160,7 +160,9 @@ func (c *Core) take(file *config.Config) error {
 		c.log.Info("setting changed", "key", d.Key, "old", cmp.Or(d.Old, "(none)"), "new", cmp.Or(d.New, "(none)"))
 		keys[i] = d.Key
 	}
-	c.journal.Add(journal.Entry{Event: journal.Reloaded, Why: strings.Join(keys, ", "), Keys: keys, Dropped: c.noteFormerVIPs(now, next)})
+	dropped := droppedVIPs(now, next)
+	c.noteFormerVIPs(dropped)
+	c.journal.Add(journal.Entry{Event: journal.Reloaded, Why: strings.Join(keys, ", "), Keys: keys, Dropped: dropped})
 	var waiting []string
 	for _, d := range config.Diff(next, file) {
 		c.log.Warn("setting takes effect after a restart", "key", d.Key, "now", cmp.Or(d.Old, "(none)"), "file", cmp.Or(d.New, "(none)"),

@@ -12,8 +12,8 @@ import (
 const (
 	// lossWindow is how many of the latest heartbeats count.
 	lossWindow = 64
-	// A path is lossy from lossyGaps gaps in the window, until soundGaps are left. A short cut is only one.
-	lossyGaps, soundGaps = 5, 1
+	// A path is lossy once the window lacks manyLost of them in lossyGaps gaps, and until soundGaps are left. A short cut is only one gap.
+	manyLost, lossyGaps, soundGaps = 8, 5, 1
 )
 
 // arrivals is which heartbeats of one process have arrived.
@@ -32,11 +32,11 @@ func (a *arrivals) note(serial uint64) {
 		a.missing &^= 1 << (a.latest - serial)
 	default:
 		step := serial - a.latest
-		skipped := uint64(1)<<step - 2
+		skipped := uint64(1)<<step - 2 // the bits 1 to step-1
 		a.latest, a.missing = serial, a.missing<<step|skipped
 	}
-	gaps := bits.OnesCount64(a.missing &^ (a.missing << 1))
-	a.isLossy = gaps >= lossyGaps || a.isLossy && gaps > soundGaps
+	gaps := bits.OnesCount64(a.missing &^ (a.missing << 1)) // the lowest bit of each row
+	a.isLossy = gaps >= lossyGaps && bits.OnesCount64(a.missing) >= manyLost || a.isLossy && gaps > soundGaps
 }
 
 // LostHeartbeats returns how many of the latest heartbeats of a node have not arrived. Both numbers are 0

@@ -280,7 +280,9 @@ func (j judge) service(s roster.Service) Standing {
 		return !slices.ContainsFunc(causes, func(i int) bool { return endsService(i) && concerns(j.Problems[i], c.Address) })
 	}
 	standing := j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
-	standing.Unfinished = isUnfinished
+	if standing.Unfinished = isUnfinished; standing.State == Down { // an earlier success is no cause of that
+		standing.Causes = slices.DeleteFunc(slices.Clone(causes), func(i int) bool { return j.Problems[i].Code == problem.ReachedEarly.Code })
+	}
 	if !s.HasDuty() && slices.ContainsFunc(causes, endsService) {
 		for _, c := range s.Select(func(c roster.Candidate) bool { return s.IsSpare(c) || !servesSome(c) }) {
 			standing.Idle = append(standing.Idle, c.Address)

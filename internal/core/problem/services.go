@@ -163,7 +163,7 @@ var (
 			"Or run mrkmctl move {alias} {host} to move back.",
 	})
 	// FormerVIP harms clients while their packets arrive. After that, nothing shows whether they still try.
-	FormerVIP = Define[Retired](Row{
+	FormerVIP = Define[FormerAddress](Row{
 		Code: "former-vip", Kind: KindConfiguration, Severity: Warning, MayHarm: true, NoticedLate: true, EndsLate: true,
 		Title:  "clients have used {address} since a reload took it from {alias}",
 		Reason: "{host} has dropped their packets, which came from the MAC address {mac}",
@@ -283,9 +283,8 @@ type Removal struct {
 	Since       time.Time
 }
 
-// Retired is a former virtual IP of an alias, with the machine that sends packets to it.
-type Retired struct {
+// FormerAddress is a former virtual IP of an alias, with the machine that sends packets to it.
+type FormerAddress struct {
 	Alias, MAC string
 	Address    netip.Addr
-	Since      time.Time
 }

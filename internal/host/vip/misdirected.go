@@ -21,8 +21,8 @@ const (
 	releasedFor = 5 * time.Minute
 	// misdirectedAfter is how long packets have to come while another host is active. Its burst of announcements takes 5 s.
 	misdirectedAfter = 6 * time.Second
-	// retiredAfter is that time for an address that no host has. The last client checks at it end sooner.
-	retiredAfter = 3 * time.Second
+	// formerAfter is that time for an address that no host has. The last client checks at it end sooner.
+	formerAfter = 3 * time.Second
 	// lookFor is the length of one look. Each has sockets of its own, so no packet is older.
 	lookFor = time.Second
 	// lookPause leaves an address out after a packet. So a flood costs little, and does not hide the packets for other addresses.
@@ -36,6 +36,8 @@ type released struct {
 	Served
 	from        net.HardwareAddr // the sender of the latest packet
 	first, last time.Time        // of the packets since the latest silence; zero: there are none
+	// hadClients reports that packets have come for a former address. They end with the ARP entry of their sender, although its clients still fail.
+	hadClients bool
 }
 
 // Served is where clients should find a virtual IP. The zero value: nowhere, or the neighbours do not decide that.
@@ -44,11 +46,11 @@ type Served struct {
 	Host  netip.Addr // zero: the alias no longer has that address
 }
 
-func (s Served) isRetired() bool { return s.Alias != "" && !s.Host.IsValid() }
+func (s Served) isFormer() bool { return s.Alias != "" && !s.Host.IsValid() }
 
 func (r *released) isMisdirected() bool {
-	if r.isRetired() {
-		return r.last.Sub(r.first) >= retiredAfter
+	if r.isFormer() {
+		return r.last.Sub(r.first) >= formerAfter
 	}
 	return r.last.Sub(r.first) >= misdirectedAfter
 }
@@ -109,9 +111,8 @@ func (m *Manager) toLookFor(served map[netip.Addr]Served) map[netip.Addr]sought 
 	wanted := map[netip.Addr]sought{}
 	for ip, r := range m.released {
 		isElsewhere, silence := served[ip] != Served{} && m.held[ip] == nil, time.Since(r.last)
-		// Packets for a retired address end with the ARP entry of their sender, although its clients still fail.
-		isOver := silence >= problem.Misdirected.Lingers && !(r.isRetired() && r.isMisdirected())
-		if !isElsewhere || isOver || r.isRetired() != served[ip].isRetired() {
+		r.hadClients = r.hadClients && isElsewhere && served[ip].isFormer()
+		if !isElsewhere || silence >= problem.Misdirected.Lingers || r.isFormer() != served[ip].isFormer() {
 			if r.isMisdirected() {
 				m.Harmed.Set()
 			}
@@ -140,7 +141,8 @@ func (m *Manager) noteDropped(senders map[netip.Addr]net.HardwareAddr) {
 		}
 		switch {
 		case known || !r.isMisdirected():
-		case r.isRetired():
+		case r.isFormer():
+			r.hadClients = true
 			m.Log.Warn("packets still arrive for a virtual IP that the service no longer has: correct vip, or these clients",
 				"alias", r.Alias, "address", ip, "link_address", from.String(), "problem", problem.FormerVIP.Code)
 			m.Harmed.Set()
@@ -156,14 +158,13 @@ func (m *Manager) noteDropped(senders map[netip.Addr]net.HardwareAddr) {
 func (m *Manager) misdirected() (all []problem.Problem) {
 	for _, ip := range slices.SortedFunc(maps.Keys(m.released), netip.Addr.Compare) {
 		switch r := m.released[ip]; {
-		case !r.isMisdirected():
-		case r.isRetired():
-			p := problem.FormerVIP.With(problem.Retired{Alias: r.Alias, Address: ip, MAC: r.from.String(), Since: r.first})
-			if time.Since(r.last) < problem.Misdirected.Lingers {
-				p.Clients = problem.SomeClients
+		case r.hadClients:
+			p := problem.FormerVIP.With(problem.FormerAddress{Alias: r.Alias, Address: ip, MAC: r.from.String()})
+			if r.isMisdirected() {
+				p.Clients, p.Since = problem.SomeClients, r.first
 			}
 			all = append(all, p)
-		default:
+		case r.isMisdirected():
 			all = append(all, problem.Misdirected.With(problem.Sender{Alias: r.Alias, Address: ip, MAC: r.from.String(), Peer: r.Host, Since: r.first}))
 		}
 	}

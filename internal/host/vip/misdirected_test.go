@@ -33,9 +33,9 @@ func (m *machine) Dropped(_ context.Context, wanted map[netip.Addr]sought) map[n
 type formerHost struct {
 	*testing.T
 	*Manager
-	machine *machine
-	vacant  atomic.Bool
-	retired atomic.Bool
+	machine  *machine
+	vacant   atomic.Bool
+	isFormer atomic.Bool
 }
 
 func afterRelease(t *testing.T, test func(f *formerHost)) {
@@ -46,7 +46,7 @@ func afterRelease(t *testing.T, test func(f *formerHost)) {
 			if f.vacant.Load() {
 				return Served{}
 			}
-			if f.retired.Load() {
+			if f.isFormer.Load() {
 				return Served{Alias: "db"}
 			}
 			return Served{"db", netip.MustParseAddr("10.0.0.2")}
@@ -100,7 +100,7 @@ func (f *formerHost) after(d time.Duration, reported bool) {
 // TestFormerVIP: the packets end with the ARP entry of their sender. That ends the harm, and not yet the warning.
 func TestFormerVIP(t *testing.T) {
 	afterRelease(t, func(f *formerHost) {
-		f.retired.Store(true)
+		f.isFormer.Store(true)
 		f.after(2*time.Second, false)
 		for _, harm := range []problem.Harm{problem.SomeClients, problem.Harmless} {
 			time.Sleep(time.Minute)

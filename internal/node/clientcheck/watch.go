@@ -169,6 +169,9 @@ func (w *watch) earlyService(tested availability.ClientCheck, now time.Time) []p
 		}
 		return nil
 	}
+	if slices.ContainsFunc(w.problems, func(p problem.Problem) bool { return p.Harm() == problem.AllClients }) {
+		tested.Before = availability.Down // however long nobody tests
+	}
 	reached := problem.ReachedEarly.With(problem.Tests{Alias: tested.Alias, Address: tested.Address, Since: w.failed})
 	return append([]problem.Problem{reached}, w.failures(tested, now)...)
 }
@@ -199,7 +202,11 @@ func (w *watch) keepsVerdict() bool { return w.expected != working && len(w.prob
 // verdict returns what failed tests mean for clients.
 func (w *watch) verdict(now time.Time) verdict {
 	for _, p := range w.problems {
-		if p.Harm() != problem.Harmless && w.expected != failing && p.Code != problem.ReachedEarly.Code {
+		switch {
+		case p.Harm() == problem.Harmless, w.expected == failing, p.Code == problem.ReachedEarly.Code:
+		case w.expected == unfinished: // it outlasts the takeover, after which a single tester proves no outage
+			return verdict{State: availability.Degraded, For: now.Sub(p.Since)}
+		default:
 			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since), ByListener: w.byListener}
 		}
 	}

@@ -42,7 +42,7 @@ func TestServedWhileHookFails(t *testing.T) {
 		if v := tester.Core().Assess(t.Context()).Verdict(); v.State != availability.Down || v.Since.Sub(blocked).Abs() > 2*time.Second {
 			t.Errorf("the verdict is %q, since %v after the firewall", v.Text, v.Since.Sub(blocked))
 		}
-		wantWords(t, whyText(t, tester), "active on no host since "+served.UTC().Format(time.TimeOnly))
+		wantWords(t, whyText(t, tester), "active on no host since "+served.UTC().Format(time.TimeOnly), "Cause: the client-check", "!Cause: server-02 has begun")
 		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "taking over.\n         on-activate failed on server-02", "!meanwhile")
 
 		opened := time.Now()
@@ -87,6 +87,30 @@ func TestPowerLossWhileHookFails(t *testing.T) {
 		taker.Start()
 		time.Sleep(time.Minute)
 		wantWords(t, historySince(t, c.Hosts[2], served), "1 outage", "was degraded for", "Cause: the daemon on server-02")
+		return taker
+	})
+}
+
+// TestOnlyTesterFailsDuringTakeover: only a success or the end of the takeover ends that outage.
+func TestOnlyTesterFailsDuringTakeover(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		taker, tester := c.Hosts[1], c.Hosts[2]
+		testWith := func(check string) {
+			tester.SetClientCheck(check)
+			if err := tester.Reload(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		taker.FailHooks(true)
+		unfinishedTakeover(t, c)
+		time.Sleep(5 * time.Second)
+		setWayOf(c, tester, sim.Refused)
+		time.Sleep(noticed)
+		testWith("")
+		c.Holds(20*time.Second, "down without a tester", hasState(t, taker, availability.Down, "failed to take over"))
+		testWith(goodCheck)
+		taker.FailHooks(false)
+		c.Within(time.Minute, "one tester begins no outage", hasState(t, taker, availability.Degraded, "server-03 cannot reach"))
 		return taker
 	})
 }
