@@ -47,6 +47,8 @@ type ClientCheck struct {
 	RunsProgram bool
 	// Before is the state by earlier tests, also those at another host. Only a success ends it.
 	Before State
+	// WasDownHere reports that all tests have failed at this host, and none has succeeded since. Unlike Before, that does not expire.
+	WasDownHere bool
 	// ListenerDown reports that the check has succeeded once, and tests only a listener that is down on the active host.
 	// That host is then a witness, too.
 	ListenerDown bool
@@ -80,6 +82,8 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 		all = append(all, c.listenerDown(failing))
 	case hasFailed && !c.HasSuccess():
 		all = append(all, c.stillUnreached())
+	case c.WasDownHere && !c.HasSuccess():
+		all = append(all, problem.Untested.With(c.arguments(Test{}, nil)))
 	}
 	all = append(all, c.glitches(counting)...)
 	if wrong := selectTests(unproven, Test.isConfirmed); len(wrong) > 0 {

@@ -48,6 +48,13 @@ var (
 		Title:  "the client-check of {alias} has not succeeded since it failed",
 		Remedy: "Wait a few seconds for the next tests.",
 	})
+	// Untested follows StillUnreached on the host at which all tests have failed. Nobody knows whether that outage is over.
+	Untested = Define[Tests](Row{
+		Code: "untested", Kind: KindService, Severity: Warning, Clients: SomeClients,
+		Title: "{alias} may still be down on {host}", Reason: "its client-check has failed there, and no standby has reported a success since",
+		Remedy: "Try the service from a client. Look at the network and the load of {host}, and bring back a standby that can run the check. " +
+			"If there is none, a restart of the daemon there ends this warning.",
+	})
 	// TestedListenerDown stands in for tests that are missing. Unlike StillUnreached it is proved, so the history keeps it.
 	TestedListenerDown = Define[Tests](Row{
 		Code: "tested-listener-down", Kind: KindService, Severity: Critical, Clients: AllClients,
@@ -90,7 +97,7 @@ var (
 )
 
 // OfClientChecks are the problems that only say that client checks fail.
-var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code, TestedListenerDown.Code}
+var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code, Untested.Code, TestedListenerDown.Code}
 
 // OfNewClients are the problems with which a listener takes no new client, and so no test, while it is only degraded.
 var OfNewClients = []Code{ListenerFull.Code, ListenerStarved.Code}

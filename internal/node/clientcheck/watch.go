@@ -34,6 +34,8 @@ type watch struct {
 	confirmed time.Time
 	// failed is when a test last failed as expected, or the watch began.
 	failed time.Time
+	// wasDown is [availability.ClientCheck.WasDownHere].
+	wasDown bool
 	// byListener is that of the verdict. An earlier verdict of that kind holds until listenerKnown: by then, this
 	// host has found whether its own listener is down, and testers have tried it since its return. No test prolongs that.
 	byListener    bool
@@ -111,6 +113,8 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 		})
 	}
 	isDownByTests := tested.IsDown()
+	w.wasDown = isDownByTests && tested.HasFailure() || w.wasDown && !tested.HasSuccess()
+	tested.WasDownHere = w.wasDown
 	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
 		w.listenerKnown = now
 		if tested.HasFailure() {
@@ -215,7 +219,7 @@ func (w *watch) verdict(now time.Time) verdict {
 
 // isUntested reports whether a problem needs no present test.
 func isUntested(p problem.Problem) bool {
-	return p.Code == problem.StillUnreached.Code || p.Code == problem.TestedListenerDown.Code
+	return p.Code == problem.StillUnreached.Code || p.Code == problem.Untested.Code || p.Code == problem.TestedListenerDown.Code
 }
 
 func isSame(a, b problem.Problem) bool { return a.Key() == b.Key() }

@@ -124,3 +124,23 @@ func TestMoveAfterErrorAnswer(t *testing.T) {
 		}
 	}
 }
+
+// TestWarningBesideClientCheck: it is no proven cause, and the verdict has it all the same.
+func TestWarningBesideClientCheck(t *testing.T) {
+	for warning, isTold := range map[string]bool{
+		"web-1 clients-reset listener=front alias=shop since=03:29:10":  true,
+		"web-1 clients-reset listener=front alias=shop since=02:00:00":  false,
+		"web-2 clients-reset listener=front alias=shop since=03:29:10":  false,
+		"web-1 clients-reset listener=front alias=queue since=03:29:10": false,
+		"web-1 database-mistake alias=shop since=03:29:10":              true,
+		"web-1 fails-at-times alias=shop since=03:29:10":                false,
+	} {
+		s := newStory(t)
+		s.read("raise web-1 unreached alias=shop since=03:29:00")
+		s.read("raise " + warning)
+		s.outcome()
+		if v := Assess(s.Cluster).Verdict(); len(v.Causes) != 1 || len(v.Also) == 1 != isTold {
+			t.Errorf("%s: %q", warning, v.Explanation())
+		}
+	}
+}

@@ -24,7 +24,7 @@ type Verdict struct {
 	State  availability.State `json:"state,omitzero"`
 	Since  time.Time          `json:"since,omitzero"`
 	Causes []Finding          `json:"causes,omitempty"`
-	// Also has the refused files of the hosts with a cause. They prove nothing, but those hosts do not run what their files say.
+	// Also has what may be behind the causes, and proves nothing: see [Assessment.possibleCauses].
 	Also []Finding `json:"also,omitempty"`
 	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool `json:"or_earlier,omitempty"`

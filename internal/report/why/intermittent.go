@@ -7,14 +7,15 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file finds the lengths that are only lower bounds because a fault came and went. The state of a
+// This file finds the lengths that are uncertain because a fault came and went. The state of a
 // service comes from looks and tests, and a failure that is over before the next one is in no record.
 
-// noteGlitches marks the outages around which the client check of a service failed now and then.
+// noteGlitches marks the outages around which the client check of a service failed now and then. Their length is no
+// lower bound either: each ends only with the next test, and clients can be served between two that fail.
 func noteGlitches(all []*Incident, troubles []*trouble) {
 	for _, in := range all {
 		if in.Out > 0 && slices.ContainsFunc(troubles, func(p *trouble) bool { return p.isGlitchIn(in.Aliases, in.span) }) {
-			in.Unsure = true
+			in.Unsure, in.AtMost = true, true
 		}
 	}
 }

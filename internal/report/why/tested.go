@@ -99,6 +99,11 @@ func (t *timeline) failuresBehind(r *record) (all []Reason) {
 	return all
 }
 
+// endsUntested reports whether an outage has ended only because no tester was left to confirm it.
+func (s *story) endsUntested(o *outage) bool {
+	return slices.ContainsFunc(s.serviceRecords(), func(r *record) bool { return r.hasCause(problem.Untested.Code) && r.from.Equal(o.to) })
+}
+
 // withoutFailedChecks returns lapses without the parts of those of health checks that lie in a time.
 func withoutFailedChecks(lapses []*lapse, when span) (rest []*lapse) {
 	for _, l := range lapses {

@@ -387,13 +387,20 @@ func TestFormerActiveTests(t *testing.T) {
 	})
 }
 
-// TestOutageWithoutTesters: an outage that nobody can confirm any more does not last for ever.
+// TestOutageWithoutTesters: an outage that nobody can confirm any more does not last for ever. Nor is the service up then.
 func TestOutageWithoutTesters(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		begin := time.Now()
 		blockAt(c, c.Hosts[0], sim.Refused)
 		time.Sleep(noticed)
 		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Looped })
-		c.Within(2*noticed, "up", hasState(t, c.Hosts[0], availability.Up))
+		isInDoubt := hasState(t, c.Hosts[0], availability.Degraded, "may still be down on server-01")
+		c.Within(2*noticed, "degraded", isInDoubt)
+		c.Holds(30*time.Second, "degraded", isInDoubt)
+		c.World.SetWays(nil)
+		c.Within(recovered, "up", hasState(t, c.Hosts[0], availability.Up))
+		time.Sleep(time.Second)
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, at least", "degraded for 3")
 		return c.Hosts[0]
 	})
 }
@@ -583,11 +590,11 @@ func TestHistoryOfSomeRequestsFailing(t *testing.T) {
 		}
 		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "fails now and then", "!Uptime: 100 %")
 		fail(5 * time.Second)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, at least", "was down for at least")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, about", "was down for about")
 		time.Sleep(15 * time.Minute)
 		begin = time.Now()
 		fail(5 * time.Second)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage", "!at least")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage", "!at least", "!about")
 		return active
 	})
 }
