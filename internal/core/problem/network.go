@@ -19,8 +19,6 @@ var OfBackends = []Code{NoBackend.Code, OnlyBackups.Code, BackendOut.Code, Backe
 // andRoutes ends a remedy for lost packets: nothing tells a firewall from a wrong route on the way.
 const andRoutes = " If it is, look at the routes between them: ip route get ADDRESS"
 
-const lookAtCable = "Look at the cable, the NIC and the switch port of {host}, then at the network between them."
-
 // The rows.
 var (
 	LinkDown = Define[Link](Row{
@@ -58,12 +56,8 @@ var (
 	})
 	Loss = Define[PathLoss](Row{
 		Code: "packet-loss", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "packet-loss", Explains: []Code{MTU.Code, NoTCP.Code}, Lingers: remeasured,
-		Title: "packets between {host} and {peers} get lost", Reason: "{lost} of {sent} had no response",
-		Remedy: lookAtCable,
-	})
-	HeartbeatLoss = Loss.If("heartbeats show it", Row{
-		Reason: "{lost} of the last {sent} heartbeats have not arrived",
-		Remedy: lookAtCable,
+		Title: "packets between {host} and {peers} get lost", Reason: "{lost} of {sent} did not get through",
+		Remedy: "Look at the cable, the NIC and the switch port of {host}, then at the network between them.",
 	})
 	MTU = Define[PathFault](Row{
 		Code: "mtu", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "mtu",

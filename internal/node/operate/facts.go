@@ -206,7 +206,7 @@ func (c *Commands) networkProblems() []problem.Problem {
 		case m.Status == catalog.Alive && time.Since(life.Last) > unheardAfter:
 			all = append(all, problem.Unheard.With(problem.PathFault{Peer: m.Owner, Port: port}))
 		case m.Status == catalog.Alive && lost > 0:
-			loss := problem.HeartbeatLoss.With(problem.PathLoss{Peer: m.Owner, Lost: lost, Sent: sent})
+			loss := problem.Loss.With(problem.PathLoss{Peer: m.Owner, Lost: lost, Sent: sent})
 			loss.Explains = nil // it can be too small to spoil a measurement
 			all = append(all, loss)
 		}

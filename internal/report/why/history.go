@@ -4,9 +4,11 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
 
@@ -151,12 +153,19 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	}
 	for _, trouble := range t.untold(troubles) {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
-		if !ofOther && slices.ContainsFunc(trouble.hosts, has) {
+		hitsName := p.Alias != "" && stories[0].dutiless && trouble.failsAllNames()
+		if hitsName || !ofOther && slices.ContainsFunc(trouble.hosts, has) {
 			in := troubleIncident(trouble, stories)
-			in.Unsure = in.Unsure || trouble.MayHarm && (p.Alias == "" || trouble.Alias == p.Alias)
+			in.Unsure = in.Unsure || hitsName || trouble.MayHarm && (p.Alias == "" || trouble.Alias == p.Alias)
 			all = append(all, in)
 		}
 	}
 	sortIncidents(all)
 	return all
+}
+
+// failsAllNames reports whether a resolver has had clients that got no name of the table. It need not be on a host of their service.
+func (p *trouble) failsAllNames() bool {
+	isFormerDomain := p.Code == problem.NamesLost.Code && strings.HasSuffix(p.Arguments["name"], "."+p.Arguments["source"])
+	return isFormerDomain || p.Code == problem.LockedOut.Code && p.Arguments["key"] == "allow-query"
 }

@@ -352,7 +352,7 @@ func TestOutageDatesFromLostVIPLink(t *testing.T) {
 func TestLostHeartbeatsAreReported(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Net.SetLoss(0.15)
-		c.Within(2*time.Minute, "a warning", hasState(t, c.Hosts[0], availability.Up, "get lost", "heartbeats have not arrived"))
+		c.Within(2*time.Minute, "a warning", hasState(t, c.Hosts[0], availability.Up, "get lost", "did not get through"))
 		c.Net.SetLoss(0)
 		c.Within(25*time.Second, "it ends", hasState(t, c.Hosts[0], availability.Up))
 		return c.Hosts[0]
