@@ -93,7 +93,7 @@ var (
 // Problems of a primary.
 var (
 	blocked = Define[problem.AliasDetail](problem.Row{
-		Code: "blocked", Severity: problem.Critical, Clients: problem.AllClients, After: 2 * time.Second, // replicas take a moment to follow a new primary
+		Code: BlockedCode, Severity: problem.Critical, Clients: problem.AllClients, After: 2 * time.Second, // replicas take a moment to follow a new primary
 		Title: "the primary of {alias} on {host} is not ready to confirm commits", Reason: "{detail}",
 		Remedy: "Commits go on when enough replicas follow: start or repair those that do not recover by themselves. To see what each host does: mrkmctl why {alias}",
 	})
@@ -269,6 +269,9 @@ func (l *List) Add(condition bool, p problem.Problem) {
 		*l = append(*l, p)
 	}
 }
+
+// BlockedCode is that of a primary whose commits wait for replicas.
+const BlockedCode problem.Code = "blocked"
 
 // Problems returns the problems that a host detects by itself.
 func Problems(alias string, h Host) []problem.Problem {

@@ -90,7 +90,10 @@ func (a Assessment) ClusterNews() *Verdict {
 	if news == nil || news.Level.Compare(worst) >= 0 {
 		return news
 	}
-	if len(news.Causes) == 0 || Level(news.Causes[0].Severity().String()) != worst {
+	isUnknownService := func(s Standing) bool {
+		return s.Kind == availability.Service && s.State == availability.Unknown && s.Causes != nil
+	}
+	if slices.ContainsFunc(a.Subjects, isUnknownService) || len(news.Causes) == 0 || Level(news.Causes[0].Severity().String()) != worst {
 		return nil
 	}
 	news.Level = worst

@@ -159,3 +159,18 @@ func TestHeadlineHasItsDoubt(t *testing.T) {
 		}
 	}
 }
+
+// TestHeadlineWithoutLink: that a service may be down is more news than a resolver that only local clients reach.
+func TestHeadlineWithoutLink(t *testing.T) {
+	s := newStory(t)
+	own := &s.Hosts[slices.IndexFunc(s.Hosts, func(h Host) bool { return h.Own })]
+	s.read("service shop " + own.Name + ":inactive web-3:active")
+	s.read("dead web-3")
+	link := problem.LinkDown.With(problem.Link{Link: "the network link of eth0 is down"})
+	link.Clients = problem.SomeClients
+	own.Facts.Resolver, own.Facts.Problems = true, []problem.Problem{link}
+	s.outcome()
+	if v := Assess(s.Cluster).Verdict(); v.Level != LevelCritical || !strings.Contains(v.Text, "unknown") {
+		t.Errorf("the verdict is %s: %s", v.Level, v.Text)
+	}
+}

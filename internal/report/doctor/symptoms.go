@@ -71,7 +71,8 @@ func (f *fault) mayBeForAnyService() bool {
 
 // failsAtAddress reports whether a fault is of the resolver, or lets a listener turn clients away, at the host and virtual IP that a check tests.
 func (x *search) failsAtAddress(f, check *fault) bool {
-	if availability.IsOfResolver(f.Problem) {
+	refusesTesters := f.Code == problem.LockedOut.Code && problem.AnswersWithError.In(check.Faults)
+	if availability.IsOfResolver(f.Problem) || refusesTesters {
 		return slices.Contains(f.hosts, check.Host) && slices.Contains(cmp.Or(x.hosts[check.Host], &Host{}).Facts.ResolverOf, check.Alias)
 	}
 	return slices.ContainsFunc(f.effects, func(e effect) bool {

@@ -277,6 +277,8 @@ func (s *story) hinders(p *trouble, in *Incident) bool {
 	case onFailed:
 		isPlanned := slices.Contains([]Code{Drained, Moved, Preempted}, in.Reasons[0].Code)
 		return p.Effect == problem.Stops && (in.isStranded || !isPlanned)
+	case p.Kind == problem.KindDatabase && slices.ContainsFunc(in.Reasons, Reason.awaitsReplicas):
+		return onAny && p.Effect != 0
 	}
 	return in.isStranded && onAny && p.Effect != 0
 }

@@ -170,6 +170,10 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	o := &outage{span: span{before.to, next.from}, reasons: before.reasonsUntil(earliest(next.from, s.now)), next: next.by}
 	o.unsure = before.by.unwatched && before.to.Equal(before.by.to) || next.by != nil && next.by.found && next.from.Equal(next.by.from)
 	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next) || o.reasons[0].isSampled || before.resumesLate(next)
+	mayHaveEndedIt := func(t *tenure) bool {
+		return t.mayBeginEarlier && t.from.After(o.from) && t.from.Sub(o.to).Abs() < unnoticed
+	}
+	o.atMost = o.atMost || slices.ContainsFunc(s.tenures, mayHaveEndedIt)
 	wasServed := before.end.isSampled && before.to.After(before.from) // a check has passed while that host served
 	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < time.Second && all[n].goesOnWith(o, s.now) {
 		o.from, o.reasons = all[n].from, append(all[n].reasons, o.reasons...)

@@ -10,6 +10,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/journal"
 )
@@ -345,6 +346,9 @@ func (r Reason) extent() span {
 	}
 	return span{r.Time, latest(r.Time, r.until)}
 }
+
+// awaitsReplicas reports whether commits have waited, so that the faults of replicas are reasons, too.
+func (r Reason) awaitsReplicas() bool { return r.problem == string(dbreport.BlockedCode) }
 
 // isOrder reports whether a reason is the command of an operator.
 func (r Reason) isOrder() bool { return words[r.Code].again == ordered }

@@ -111,11 +111,19 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 		w.to, w.end = e.Time, Reason{Code: Unknown, Node: w.node}
 	}
 	t := &tenure{span: span{e.Time, forever}, node: e.Entry.Peer, number: e.Entry.Transition, seen: true, found: e.Entry.Reason == journal.Found}
-	if !t.found {
+	if t.mayBeginEarlier = s.isLateNews(e); !t.found {
 		t.active = e
 	}
 	s.tenures = append(s.tenures, t)
 	return &watch{tenure: t, watchers: map[netip.Addr]*run{e.Node: e.run}}
+}
+
+// isLateNews reports whether a host had just been without its link, or without heartbeats of the peer of its event.
+func (s *story) isLateNews(seen *Event) bool {
+	lately := span{seen.Time.Add(-unnoticed), seen.Time.Add(moment)}
+	isBack := func(e *Event) bool { return e.Node == seen.Node && e.is(journal.Reachable) }
+	isOwn := func(m *miss) bool { return m.by == seen.Node && m.from.Before(seen.Time.Add(-moment)) }
+	return slices.ContainsFunc(during(s.events, lately), isBack) || slices.ContainsFunc(s.silencesOf(seen.Entry.Peer, lately), isOwn)
 }
 
 // saw takes what else a host has recorded about the watched one.

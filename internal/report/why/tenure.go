@@ -29,6 +29,7 @@ type tenure struct {
 	stalls                  []span    // in which its daemon stood still
 	lastSign                time.Time // of its daemon, if that crashed
 	mayEndLater             bool      // its end is only the last sign of life of a daemon
+	mayBeginEarlier         bool      // its beginning is only when a host that was cut off heard of it
 	seen                    bool      // only other hosts have recorded it
 	// Nobody saw it begin, or end.
 	found, unwatched bool
