@@ -82,7 +82,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 		all = append(all, c.listenerDown(failing))
 	case hasFailed && !c.HasSuccess():
 		all = append(all, c.stillUnreached())
-	case c.WasDownHere && !c.HasSuccess():
+	case c.WasDownHere && !c.HasSuccess() && len(unproven) == 0: // a changed check has a problem of its own
 		all = append(all, problem.Untested.With(c.arguments(Test{}, nil)))
 	}
 	all = append(all, c.glitches(counting)...)

@@ -85,10 +85,11 @@ func (o *Observer) Problems() (all []problem.Problem) {
 	defer o.mu.Unlock()
 	for alias, c := range o.checks {
 		w := o.watches[alias]
-		if w == nil && o.State.FailedCheck(alias) != "" { // the remembered verdict holds before the next plan, too
+		isCurrent := func(w *watch) bool { return o.expectation(roster.ServiceOf(o.View(), alias, nil)) == w.expected }
+		if o.State.FailedCheck(alias) != "" && (w == nil || !isCurrent(w)) { // the remembered verdict holds before the next plan, too
 			w = newWatch(c, working, recall(o.State, c), o.planned)
 		}
-		if w != nil && len(w.problems) > 0 && o.expectation(roster.ServiceOf(o.View(), alias, nil)) == w.expected {
+		if w != nil && len(w.problems) > 0 && isCurrent(w) {
 			all = append(all, w.problems...)
 		}
 	}
@@ -183,6 +184,7 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		w := before[alias]
 		if w == nil || w.expected != expected {
 			w = newWatch(c, expected, recall(o.State, c), o.planned)
+			w.wasDown = before[alias] != nil && before[alias].wasDown
 			isUrgent = isUrgent || len(w.problems) > 0 || expected == unfinished
 		}
 		o.watches[alias] = w
@@ -239,7 +241,7 @@ func (o *Observer) judge() (hasChecks bool) {
 func (o *Observer) inside(c clientCheck, w *watch) (in inside) {
 	works := func(listener string) bool { return !o.IsListenerDown(listener) }
 	in.listenerDown = len(c.listeners) > 0 && !slices.ContainsFunc(c.listeners, works)
-	if w.hasFailure() {
+	if w.failingTesters() > 0 {
 		in.unbound = o.WhyUnbound(c.duty)
 	}
 	return in

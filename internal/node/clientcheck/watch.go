@@ -86,14 +86,14 @@ func (w *watch) proves(fingerprint string) bool {
 	return false
 }
 
-// hasFailure reports whether the latest test of any tester has failed.
-func (w *watch) hasFailure() bool {
+// failingTesters counts those whose latest test has failed.
+func (w *watch) failingTesters() (count int) {
 	for _, r := range w.replies {
 		if r.Failures > 0 {
-			return true
+			count++
 		}
 	}
-	return false
+	return count
 }
 
 // judge updates the problems, and reports whether one has begun or ended.
@@ -113,7 +113,6 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 		})
 	}
 	isDownByTests := tested.IsDown()
-	w.wasDown = isDownByTests && tested.HasFailure() || w.wasDown && !tested.HasSuccess()
 	tested.WasDownHere = w.wasDown
 	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
 		w.listenerKnown = now
@@ -134,6 +133,8 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	default:
 		found = w.failures(tested, now)
 	}
+	isUnreached := func(p problem.Problem) bool { return p.Code == problem.Unreached.Code }
+	w.wasDown = isDownByTests && slices.ContainsFunc(found, isUnreached) || w.wasDown && !tested.HasSuccess()
 	changed = !slices.EqualFunc(found, w.problems, isSame)
 	w.problems, w.judged = found, now
 	return changed
@@ -173,7 +174,7 @@ func (w *watch) earlyService(tested availability.ClientCheck, now time.Time) []p
 		}
 		return nil
 	}
-	if slices.ContainsFunc(w.problems, func(p problem.Problem) bool { return p.Harm() == problem.AllClients }) {
+	if w.wasDown {
 		tested.Before = availability.Down // however long nobody tests
 	}
 	reached := problem.ReachedEarly.With(problem.Tests{Alias: tested.Alias, Address: tested.Address, Since: w.failed})
@@ -208,7 +209,7 @@ func (w *watch) verdict(now time.Time) verdict {
 	for _, p := range w.problems {
 		switch {
 		case p.Harm() == problem.Harmless, w.expected == failing, p.Code == problem.ReachedEarly.Code:
-		case w.expected == unfinished: // it outlasts the takeover, after which a single tester proves no outage
+		case w.expected == unfinished && w.failingTesters() < 2: // it outlasts the takeover, after which a single tester proves no outage
 			return verdict{State: availability.Degraded, For: now.Sub(p.Since)}
 		default:
 			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since), ByListener: w.byListener}

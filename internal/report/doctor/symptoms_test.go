@@ -144,3 +144,17 @@ func TestWarningBesideClientCheck(t *testing.T) {
 		}
 	}
 }
+
+// TestLockoutBesideClientCheck: it explains only a check that DNS refuses.
+func TestLockoutBesideClientCheck(t *testing.T) {
+	for detail, explains := range map[string]bool{"REFUSED": true, "503": false} {
+		s := newStory(t)
+		s.read(`facts web-1 {"resolver":true,"resolver_of":["shop"]}`)
+		s.read("raise web-1 locked-out key=allow-query")
+		s.read("raise web-1 unreached alias=shop detail=" + detail)
+		s.outcome()
+		if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(advice, repairFirst) != explains {
+			t.Errorf("%s: %s", detail, advice)
+		}
+	}
+}

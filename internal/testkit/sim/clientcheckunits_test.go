@@ -114,3 +114,21 @@ func TestOnlyTesterFailsDuringTakeover(t *testing.T) {
 		return taker
 	})
 }
+
+// TestTwoTestersFailDuringTakeover: two testers fail, so the success of on-activate does not interrupt the outage.
+func TestTwoTestersFailDuringTakeover(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		taker := c.Hosts[1]
+		taker.FailHooks(true)
+		unfinishedTakeover(t, c)
+		c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.Missing = "it is not installed" })
+		c.Hosts[0].Start()
+		time.Sleep(10 * time.Second)
+		blockAt(c, taker, sim.Dropped)
+		time.Sleep(noticed)
+		taker.FailHooks(false)
+		c.Holds(30*time.Second, "down", hasState(t, taker, availability.Down, "the client-check"))
+		wantInWhy(t, taker, "has been active on server-02")
+		return taker
+	})
+}
