@@ -159,7 +159,11 @@ func (x *Duty) noteFailure(why cause.Cause) {
 	if isRepair || why.Is(cause.Dying) || why.Is(cause.UnitDies) {
 		row = problem.FailedInService
 	}
-	x.failure.Store(new(row.With(problem.AliasDetail{Alias: x.name, Detail: why.String(), Since: time.Now()})))
+	detail := why.String()
+	if isRepair && why.Is(cause.TakeoverFailed) {
+		detail = why.Detail
+	}
+	x.failure.Store(new(row.With(problem.AliasDetail{Alias: x.name, Detail: detail, Since: time.Now()})))
 }
 
 // noteHook keeps the failure of a hook, or forgets it.

@@ -243,7 +243,7 @@ func TestUnitDoesNotStartAgain(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Hosts[0].EditUnit("server", func(u *sim.Unit) { kill(u); u.StartFails = "ExecStart exited with status 1" })
 		time.Sleep(15 * time.Second)
-		wantWords(t, whyText(t, c.Hosts[2]), "mysql-server has failed on server-01", "!failed to take over")
+		wantWords(t, whyText(t, c.Hosts[2]), "mysql-server has failed on server-01: server: ExecStart", "!failed to take over")
 		return c.Hosts[1]
 	})
 }
