@@ -314,7 +314,7 @@ func (l *unitLab) breakUnit(t *testing.T) {
 	l.active.shell(t, "touch /run/fail-start-cache; "+killCache)
 	l.swap()
 	l.endsWith(t, []string{l.standby.Name + " stop disk"}, starts(l.active))
-	l.active.prints(t, "mrkmctl status", l.standby.Name+" failed to take over app")
+	l.active.prints(t, "mrkmctl status", "app has failed on "+l.standby.Name)
 	for _, command := range []string{"mrkmctl why app", "mrkmctl why app --since 1h", pageState} {
 		l.active.prints(t, command, "cache: ExecStartPre exited with status 3")
 	}
