@@ -61,9 +61,11 @@ func TestServedWhileUnitStarts(t *testing.T) {
 		taker.EditUnit("server", func(u *sim.Unit) { u.StartTakes = startTakes })
 		blockAt(c, taker, sim.Refused)
 		stopped := unfinishedTakeover(t, c)
-		time.Sleep(5 * time.Second)
-		if state := stateOn(t, tester); state != availability.Down {
-			t.Errorf("before the unit listens, the service is %v", state)
+		for range 10 {
+			time.Sleep(500 * time.Millisecond)
+			if state := stateOn(t, tester); state != availability.Down {
+				t.Errorf("before the unit listens, the service is %v", state)
+			}
 		}
 		listens := time.Now()
 		blockAt(c, nil, sim.Open)
