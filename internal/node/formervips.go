@@ -30,7 +30,7 @@ func (c *Core) whereServed(a netip.Addr) vip.Served {
 	return c.duties.Elsewhere(a)
 }
 
-// maxDropped bounds the addresses in the entry of a reload.
+// maxDropped bounds the addresses of one reload that are journaled and watched.
 const maxDropped = 100
 
 // droppedVIPs returns the virtual IPs that aliases lose, although they stay in the file.

@@ -19,6 +19,9 @@ func (c *Core) whyUnbound(d config.Duty) problem.Faults {
 	if c.Simulated {
 		return nil
 	}
+	if faults := c.dnsElsewhere(d); faults.Any() {
+		return faults
+	}
 	at, found := closedTarget(d, ports.IsClosed)
 	if !found {
 		return nil
@@ -27,7 +30,7 @@ func (c *Core) whyUnbound(d config.Duty) problem.Faults {
 	if db := c.duties.Database(d.Name); db != nil {
 		server = db.Present().Server
 	}
-	return problem.FirstOf(c.dnsElsewhere(d), databaseElsewhere(at, server), listensElsewhere(at, c.config(), ports.Addresses(at.Port())))
+	return problem.FirstOf(databaseElsewhere(at, server), listensElsewhere(at, c.config(), ports.Addresses(at.Port())))
 }
 
 // closedTarget returns the only virtual IP and port that a client check tests, if nothing listens there.
@@ -41,11 +44,11 @@ func closedTarget(d config.Duty, isClosed func(netip.AddrPort) bool) (at netip.A
 	return at, false
 }
 
-// dnsElsewhere returns a fault if a client check asks for DNS at an address that the file leaves out.
+// dnsElsewhere returns a fault if a client check asks for DNS where neither this daemon nor another program listens.
 func (c *Core) dnsElsewhere(d config.Duty) problem.Faults {
 	cfg := c.config()
 	at, isUnbound := cfg.UnboundDNSTarget(d)
-	if !isUnbound || c.HasDNSPort == nil || !c.HasDNSPort() {
+	if !isUnbound || c.HasDNSPort == nil || !c.HasDNSPort() || !ports.IsClosed(at) {
 		return nil
 	}
 	var bound []string

@@ -63,3 +63,14 @@ func TestListensElsewhere(t *testing.T) {
 		}
 	}
 }
+
+func TestClosedTargetOfDNS(t *testing.T) {
+	script, err := expr.Parse("dns_check 'www.example.org'")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := config.Duty{ClientCheck: script, VIPs: []config.VIP{{Prefix: netip.MustParsePrefix("10.0.0.100/24")}}}
+	if at, found := closedTarget(d, func(netip.AddrPort) bool { return true }); !found || at.String() != "10.0.0.100:53" {
+		t.Errorf("got %v, %v", at, found)
+	}
+}

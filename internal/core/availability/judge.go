@@ -280,7 +280,8 @@ func (j judge) service(s roster.Service) Standing {
 		return !slices.ContainsFunc(causes, func(i int) bool { return endsService(i) && concerns(j.Problems[i], c.Address) })
 	}
 	standing := j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
-	if standing.Unfinished = isUnfinished; standing.State == Down { // an earlier success is no cause of that
+	standing.Unfinished = isUnfinished
+	if standing.State == Down { // an earlier success is no cause of that
 		standing.Causes = slices.DeleteFunc(slices.Clone(causes), func(i int) bool { return j.Problems[i].Code == problem.ReachedEarly.Code })
 	}
 	if !s.HasDuty() && slices.ContainsFunc(causes, endsService) {

@@ -53,7 +53,7 @@ var (
 		Code: "untested", Kind: KindService, Severity: Warning, Clients: SomeClients,
 		Title: "{alias} may still be down on {host}", Reason: "its client-check has failed there, and no standby has reported a success since",
 		Remedy: "Try the service from a client. Look at the network and the load of {host}, and bring back a standby that can run the check. " +
-			"If there is none, a restart of the daemon there ends this warning.",
+			"To clear this warning without a standby, restart the daemon on {host}.",
 	})
 	// TestedListenerDown stands in for tests that are missing. Unlike StillUnreached it is proved, so the history keeps it.
 	TestedListenerDown = Define[Tests](Row{

@@ -111,7 +111,8 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 		w.to, w.end = e.Time, Reason{Code: Unknown, Node: w.node}
 	}
 	t := &tenure{span: span{e.Time, forever}, node: e.Entry.Peer, number: e.Entry.Transition, seen: true, found: e.Entry.Reason == journal.Found}
-	if t.mayBeginEarlier = s.isLateNews(e); !t.found {
+	t.mayBeginEarlier = s.isLateNews(e)
+	if !t.found {
 		t.active = e
 	}
 	s.tenures = append(s.tenures, t)
