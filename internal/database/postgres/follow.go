@@ -31,6 +31,8 @@ type follower struct {
 	logAtFollow atomic.Pointer[service.LogPosition]
 	// followedRun is the run of the server that was last told to follow, see expectUndamagedWAL.
 	followedRun atomic.Pointer[string]
+	// attempts is only used by the runner's calls.
+	attempts followAttempts
 }
 
 // retryEvery is how often a replica tries to connect to its primary.
@@ -40,6 +42,9 @@ const retryEvery = "500ms"
 // which it can follow from.
 func (fo *follower) prepare(ctx context.Context, own database.PositionReport, from database.Source) (*session, error) {
 	if err := fo.halter.truncateTornTail(ctx, own); err != nil {
+		return nil, err
+	}
+	if err := fo.restartIfStuck(ctx, own, from); err != nil {
 		return nil, err
 	}
 	if _, err := fo.remote.negotiatePassword(ctx, from); err != nil {

@@ -118,6 +118,7 @@ const (
 	takesSlotCopies  database.RestartReason = "it takes copies of logical replication slots"
 	programReplaced  database.RestartReason = "an upgrade has replaced its program"
 	startedOtherwise database.RestartReason = "something else has started it"
+	hasUnreadableWAL database.RestartReason = "it has received WAL that it cannot apply"
 )
 
 // restartReason returns why a replica should restart now, or "". A replica that receives nothing

@@ -1,0 +1,105 @@
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"murakumo/internal/database"
+	"murakumo/internal/database/servertest"
+)
+
+// TestUnreadableRecord: the replicas have received a damaged record from a primary that is lost. The one
+// that does not take over has to follow the new primary, although its server only reads that record again and again.
+func TestUnreadableRecord(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, 1)
+	c.Take(0)
+	c.AwaitSettled(0)
+	c.Hosts[0].Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+	rows := c.Hosts[0].Confirmed(0, 5)
+	sendDamagedRecord(t, c)
+
+	c.Cut(0)
+	c.Hosts[1].Start()
+	c.Hosts[2].Start()
+	c.Take(1)
+	rows = append(rows, c.Hosts[1].Confirmed(100, 5)...)
+	await(t, c.Hosts[2], "SELECT (count(*) = 10)::text FROM test.numbers")
+	c.Expect(2, rows, "SELECT string_agg(n::text, ',' ORDER BY n) FROM test.numbers")
+}
+
+// TestRecordBecomesReadable: a replica that applies more after its restart has data that nobody has compared with the primary.
+func TestRecordBecomesReadable(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.AwaitSettled(0)
+	from, damage := sendDamagedRecord(t, c)
+	s := c.Hosts[1].Server.(testServer)
+	own, err := s.HaltReplication(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.follower.attempts = followAttempts{last: followAttempt{from: own.Position, sourceTimeline: from.Timeline}}
+	damage.write(t, s, 'x')
+	if err := s.Follow(t.Context(), own, from); !errors.Is(err, errChanged) {
+		t.Errorf("it follows with other data than it has reported: %v", err)
+	}
+}
+
+// walByte is a place in a WAL segment.
+type walByte struct {
+	segment string
+	offset  int64
+}
+
+func (b walByte) write(t *testing.T, s testServer, value byte) {
+	t.Helper()
+	f, err := os.OpenFile(filepath.Join(s.data.walDir(), b.segment), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteAt([]byte{value}, b.offset)
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// sendDamagedRecord stops all runners, and lets the replicas receive a record of the first host with a wrong byte.
+func sendDamagedRecord(t *testing.T, c *servertest.Cluster) (from database.Source, damage walByte) {
+	t.Helper()
+	primary, replicas := c.Hosts[0], c.Hosts[1:]
+	from, err := primary.Runner.Source(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	primary.Stop()
+	halted := make([]database.PositionReport, len(replicas))
+	for i, h := range replicas {
+		h.Stop()
+		if halted[i], err = h.Server.HaltReplication(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Its middle is on a page that the server does not write again.
+	end, err := primary.SQL("SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'test', repeat('x', 100000))::text")
+	if err != nil {
+		t.Fatal(err)
+	}
+	middle, err := primary.SQL("SELECT concat(file_name, ' ', file_offset) FROM pg_walfile_name_offset('" + end + "'::pg_lsn - 50000)")
+	if _, err2 := fmt.Sscan(middle, &damage.segment, &damage.offset); err != nil || err2 != nil {
+		t.Fatal(errors.Join(err, err2))
+	}
+	damage.offset = damage.offset/walPage*walPage + maxHeader
+	damage.write(t, primary.Server.(testServer), 'y')
+	for i, h := range replicas {
+		if err := h.Server.Follow(t.Context(), halted[i], from); err != nil {
+			t.Fatal(err)
+		}
+		await(t, h, "SELECT (pg_wal_lsn_diff(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) > 100000)::text")
+	}
+	return from, damage
+}
