@@ -169,7 +169,8 @@ func (o *Observer) Run(ctx context.Context) error {
 }
 
 // plan begins and ends watches, and returns for each tester what to ask. Tests are urgent if a
-// watch begins with a verdict that only they can end, or during a takeover, which counts as an outage until they succeed.
+// watch begins with a verdict that only they can end, or during a takeover or a failure of the health check,
+// which count as an outage until they succeed.
 func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -184,8 +185,8 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		w := before[alias]
 		if w == nil || w.expected != expected {
 			w = newWatch(c, expected, recall(o.State, c), o.planned)
-			w.wasDown = before[alias] != nil && before[alias].wasDown
-			isUrgent = isUrgent || len(w.problems) > 0 || expected == unfinished
+			w.continueFrom(before[alias])
+			isUrgent = isUrgent || len(w.problems) > 0 || expected != working
 		}
 		o.watches[alias] = w
 		q := question{Series: w.series, Verdict: w.verdict(time.Now())}

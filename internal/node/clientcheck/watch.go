@@ -17,8 +17,8 @@ const repliesCount = 2 * testInterval
 // verdictOutlasts is how long a verdict holds without a test that confirms it, beyond the timeout of a test.
 const verdictOutlasts = 4 * testInterval
 
-// contradictsAfter is how long tests have to succeed at a host whose own check fails. After a repair,
-// they often succeed a moment before that check does.
+// contradictsAfter is how long tests have to succeed at a host whose own check fails, if they have
+// failed, too. After a repair, they often succeed a moment before that check does.
 const contradictsAfter = 3 * testInterval
 
 // watch has the replies about one alias since the expectation of this host has changed.
@@ -34,6 +34,8 @@ type watch struct {
 	confirmed time.Time
 	// failed is when a test last failed as expected, or the watch began.
 	failed time.Time
+	// neverFailed reports that all tests succeeded when the watch before ended, and that none has failed since.
+	neverFailed bool
 	// wasDown is [availability.ClientCheck.WasDownHere].
 	wasDown bool
 	// byListener is that of the verdict. An earlier verdict of that kind holds until listenerKnown: by then, this
@@ -62,6 +64,15 @@ func newWatch(c clientCheck, expected expectation, m memory, since time.Time) *w
 	}
 	w.judge(c, m, inside{}, since)
 	return w
+}
+
+// continueFrom takes what still holds of the watch that has just ended, which may be nil.
+func (w *watch) continueFrom(before *watch) {
+	if before == nil {
+		return
+	}
+	w.wasDown = before.wasDown
+	w.neverFailed = before.expected == working && len(before.replies) > 0 && before.failingTesters() == 0 && len(before.problems) == 0
 }
 
 // note takes the reply of a tester.
@@ -156,9 +167,9 @@ func (w *watch) failures(tested availability.ClientCheck, now time.Time) []probl
 func (w *watch) contradiction(tested availability.ClientCheck, now time.Time) []problem.Problem {
 	found := tested.Contradiction(len(w.problems) > 0)
 	if len(found) == 0 && !w.awaitsFirstResult(now) {
-		w.failed = now
+		w.failed, w.neverFailed = now, false
 	}
-	if len(found) == 0 || now.Sub(w.failed) < contradictsAfter {
+	if len(found) == 0 || !w.neverFailed && now.Sub(w.failed) < contradictsAfter {
 		return nil
 	}
 	found[0].Since = w.failed

@@ -528,7 +528,13 @@ func TestWrongHealthCheck(t *testing.T) {
 		broken := time.Now()
 		active.Break()
 		isDegraded := hasState(t, standby, availability.Degraded, "but its client-check succeeds")
-		c.Within(time.Minute, "degraded", isDegraded)
+		c.Within(time.Minute, "noticed", func() string {
+			if hasState(t, standby, availability.Up, "fails")() == "" {
+				return "the service is up"
+			}
+			return ""
+		})
+		c.Within(recovered, "degraded with the first test", isDegraded)
 		c.World.SetWays(nil)
 		time.AfterFunc(time.Second, func() { c.World.SetWays(served) }) // one lost test changes nothing
 		c.Holds(20*time.Second, "degraded", isDegraded)
