@@ -47,17 +47,20 @@ func proxyOf(s proxy.Stats) control.Proxy {
 	return p
 }
 
-// maxToldBackends bounds the facts of a host with many backends.
-const maxToldBackends = 256
+// These bound the facts of a host with many backends, or many client checks of its listeners.
+const maxToldBackends, maxToldAliases = 256, 256
 
 // listeners returns what this host tells the others of its load balancer. If there are too many
 // backends, each listener keeps its share, and those that fail go first.
 func (n *Node) listeners() (all []doctor.Listener) {
 	isUp := func(b proxy.BackendStats) bool { return b.Status == "up" }
-	stats := n.proxy.Stats()
+	stats, testedBy := n.proxy.Stats(), n.observer.TestedBy()
 	for _, s := range stats[:min(len(stats), doctor.MaxListeners)] {
 		p := proxyOf(s)
 		l := doctor.Listener{Name: p.Name, Network: p.Network, Listen: p.Listen, To: p.To, Error: p.Error, Open: p.Open}
+		if aliases := testedBy[p.Name]; p.Listen.Addr().IsUnspecified() {
+			l.TestedBy = aliases[:min(len(aliases), max(1, maxToldAliases/len(stats)))]
+		}
 		if l.Omitted = max(0, len(s.Backends)-max(1, maxToldBackends/len(stats))); l.Omitted > 0 {
 			up := slices.DeleteFunc(slices.Clone(s.Backends), func(b proxy.BackendStats) bool { return !isUp(b) })
 			s.Backends = append(slices.DeleteFunc(s.Backends, isUp), up...)

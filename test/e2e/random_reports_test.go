@@ -51,6 +51,9 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 			if m.isCutWithoutTakeover(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
 			}
+			if m.isCutDuringFreeze(mishaps) {
+				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.Frozen})
+			}
 			if m.lacksStandby(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoStandby})
 				trial.Untested = append(trial.Untested, judge.Span{From: m.began, To: m.standbyReturns(subject.Name, mishaps)})
@@ -108,6 +111,11 @@ func (m *mishap) isCutWithoutTakeover(alias string, all []*mishap) bool {
 	}
 	isPrevented := m.ended.Sub(m.began) < foundDead && slices.ContainsFunc(all, prevents)
 	return m.network && !m.doubtful && (m.ended.Sub(m.began) < takeoverAfter || isPrevented || slices.ContainsFunc(all, putsOff))
+}
+
+// isCutDuringFreeze reports whether a freeze has kept all standbys from asking for the virtual IPs of a host that was cut off.
+func (m *mishap) isCutDuringFreeze(all []*mishap) bool {
+	return m.network && !m.doubtful && slices.ContainsFunc(all, func(o *mishap) bool { return o.holdsAliases && o.overlaps(m) })
 }
 
 // silencesStandby reports whether another fault silences another host of an alias during this one.

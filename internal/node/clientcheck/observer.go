@@ -2,6 +2,7 @@ package clientcheck
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -114,6 +115,19 @@ func (o *Observer) Reach(alias string) (reach availability.Reach) {
 		}
 	}
 	return reach
+}
+
+// TestedBy returns for the listeners of this host the aliases whose client checks test nothing else, sorted.
+func (o *Observer) TestedBy() map[string][]string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := map[string][]string{}
+	for _, alias := range slices.Sorted(maps.Keys(o.checks)) {
+		for _, listener := range o.checks[alias].listeners {
+			all[listener] = append(all[listener], alias)
+		}
+	}
+	return all
 }
 
 // expectation is what clients should get from this host, by all that the host knows.

@@ -35,6 +35,9 @@ type verdict struct {
 	ByListener bool `json:"by_listener,omitempty"`
 }
 
+// isRemembered reports whether a verdict is that of earlier tests, as during a takeover. It has no duration then.
+func (v verdict) isRemembered() bool { return v.For == 0 }
+
 // result is what a tester knows of one alias. The zero value means that no test has ended yet.
 type result struct {
 	// Refusal is why the host does not test.

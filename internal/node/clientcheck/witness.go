@@ -56,6 +56,9 @@ func (w *witness) track(alias string, active netip.Addr, v verdict, now time.Tim
 		delete(w.unrefuted, alias)
 		return
 	}
+	if v.State == availability.Degraded && v.isRemembered() { // that host may serve nobody meanwhile
+		return
+	}
 	p := w.unrefuted[alias]
 	if p.State != v.State || now.Sub(p.To) > availability.Takeover {
 		p.Period = availability.Period{Subject: availability.OfService(alias), State: v.State, From: now.Add(-v.For), OrEarlier: true}

@@ -23,6 +23,9 @@ type Listener struct {
 	To      string         `json:"to,omitempty"`    // the alias and port of the backends
 	Error   string         `json:"error,omitempty"` // why it does not listen
 	Open    int64          `json:"open,omitempty"`
+	// TestedBy has the aliases whose client checks test only this listener, if it is at all addresses. At a
+	// virtual IP, its problems have the alias.
+	TestedBy []string `json:"tested_by,omitempty"`
 	// Backends lacks the Omitted ones, for which the facts had no room.
 	Backends []Backend `json:"backends,omitempty"`
 	Omitted  int       `json:"omitted,omitempty"`
@@ -49,6 +52,14 @@ func (l Listener) isAt(other Listener) bool {
 	own, vip := l.Listen.Addr(), other.Listen.Addr()
 	hasAddress := own == vip || own == netip.IPv6Unspecified() || own == netip.IPv4Unspecified() && vip.Is4()
 	return hasAddress && l.Listen.Port() == other.Listen.Port() && l.Network == other.Network
+}
+
+// aliasesTesting returns [Listener.TestedBy] of one of the listeners of a host.
+func (f Facts) aliasesTesting(listener string) []string {
+	if i := slices.IndexFunc(f.Listeners, func(l Listener) bool { return l.Name == listener }); i >= 0 {
+		return f.Listeners[i].TestedBy
+	}
+	return nil
 }
 
 // lackingListeners adds the hosts of a service that lack a listener which another one has at its virtual IP.

@@ -28,7 +28,7 @@ func (x *search) adviseMoves(services []Service) {
 		case availability.IsOfResolver(f.Problem):
 			x.adviseOtherResolver(f, byName, harmAfter)
 		case f.Code == problem.NoBackend.Code:
-			x.adviseOtherListener(f, byName[f.Alias])
+			x.adviseOtherListener(f, byName[cmp.Or(f.Alias, f.onlyHarmedService())])
 		case len(standbys) == 0:
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
@@ -39,6 +39,20 @@ func (x *search) adviseMoves(services []Service) {
 			}
 		}
 	}
+}
+
+// onlyHarmedService returns the service of whose state a fault is a cause; "" if there is none, or several.
+func (f *fault) onlyHarmedService() (name string) {
+	for _, e := range f.effects {
+		switch {
+		case e.harms.Kind != availability.Service:
+		case name != "" && name != e.harms.Name:
+			return ""
+		default:
+			name = e.harms.Name
+		}
+	}
+	return name
 }
 
 // adviseOtherListener offers a move to the standbys that have a backend for a listener, and no fault that stops all clients.
@@ -54,10 +68,11 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 	if len(working) == 0 {
 		return
 	}
-	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move {alias}"
+	alias := string(shell.Word(s.Name))
+	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move " + alias
 	if next, _ := s.Next(); len(working) < len(standbys) || x.harmOn(next, s) == problem.AllClients {
 		name := x.name(working[0].Address)
-		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move {alias} " + string(shell.Word(name))
+		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move " + alias + " " + string(shell.Word(name))
 	}
 	f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 }
@@ -76,7 +91,8 @@ func (x *search) harmOn(next roster.Candidate, s roster.Service) (worst problem.
 	}
 	facts := cmp.Or(x.hosts[next.Address], &Host{}).Facts
 	for _, p := range facts.Problems {
-		isOfAlias := p.Alias == s.Name || slices.Contains(p.Also, s.Name)
+		isOfAlias := p.Alias == s.Name || slices.Contains(p.Also, s.Name) ||
+			slices.Contains(facts.aliasesTesting(p.Arguments["listener"]), s.Name)
 		isOfItsResolver := availability.ReachesVIPs(p) && slices.Contains(facts.ResolverOf, s.Name)
 		if cmp.Or(p.Host, next.Address) == next.Address && (isOfAlias || isOfItsResolver) {
 			worst = max(worst, p.Harm())

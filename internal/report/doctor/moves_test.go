@@ -122,6 +122,32 @@ func TestMoveToOnlyHostWithBackend(t *testing.T) {
 	}
 }
 
+// TestListenerAtAllAddresses: it is the cause of an outage, with the advice to move, only if the client check tests it.
+func TestListenerAtAllAddresses(t *testing.T) {
+	const tested, works = `"tested_by":["shop"],`, `"backends":[{"ready":true,"passed_ago":1}]`
+	const cause, offer = "Cause: the listener front on web-1", "To try one of them: mrkmctl move shop"
+	for name, c := range map[string]struct {
+		testedBy, onStandby string
+		isCause, moves      bool
+	}{
+		"tested":             {tested, "#", true, true},
+		"not tested":         {"", "#", false, false},
+		"no standby listens": {tested, "raise web-2 not-listening listener=front", true, false},
+	} {
+		s := newStory(t)
+		s.read(`facts web-1 {"listeners":[{` + c.testedBy + `"name":"front"}]}`)
+		s.read(`facts web-2 {"listeners":[{` + c.testedBy + `"name":"front",` + works + `}]}`)
+		s.read("raise web-1 no-backend listener=front")
+		s.read("raise web-1 unreached alias=shop")
+		s.read(c.onStandby)
+		s.outcome()
+		advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
+		if strings.HasPrefix(advice, cause) != c.isCause || strings.Contains(advice, offer) != c.moves {
+			t.Errorf("%s: %s", name, advice)
+		}
+	}
+}
+
 // TestMoveNeedsNewerCheck: a standby has no clients, so it learns of a shared fault only at its next check.
 func TestMoveNeedsNewerCheck(t *testing.T) {
 	const fails = `{"status":"failing","error":"refused","failing_for":4}`

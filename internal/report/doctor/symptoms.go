@@ -71,12 +71,14 @@ func (f *fault) mayBeForAnyService() bool {
 
 // failsAtAddress reports whether a fault is of the resolver, or lets a listener turn clients away, at the host and virtual IP that a check tests.
 func (x *search) failsAtAddress(f, check *fault) bool {
+	facts := cmp.Or(x.hosts[check.Host], &Host{}).Facts
 	refusesTesters := f.Code == problem.LockedOut.Code && strings.Contains(check.Arguments["detail"], "REFUSED")
 	if availability.IsOfResolver(f.Problem) || refusesTesters {
-		return slices.Contains(f.hosts, check.Host) && slices.Contains(cmp.Or(x.hosts[check.Host], &Host{}).Facts.ResolverOf, check.Alias)
+		return slices.Contains(f.hosts, check.Host) && slices.Contains(facts.ResolverOf, check.Alias)
 	}
 	return slices.ContainsFunc(f.effects, func(e effect) bool {
-		return e.host == check.Host && e.alias == check.Alias && e.harms.Kind == availability.Listener &&
+		isTested := e.alias == check.Alias || slices.Contains(facts.aliasesTesting(e.harms.Name), check.Alias)
+		return e.host == check.Host && isTested && e.harms.Kind == availability.Listener &&
 			(x.standings[e.harms].State == availability.Down || slices.Contains(problem.OfNewClients, f.Code))
 	})
 }

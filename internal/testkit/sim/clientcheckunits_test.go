@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -72,6 +73,30 @@ func TestServedWhileUnitStarts(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		wantPeriod(t, tester, availability.Down, stopped, listens)
 		wantPeriod(t, tester, availability.Degraded, listens, stopped.Add(startTakes))
+		return taker
+	})
+}
+
+// TestDegradedAgainAfterOutage: the headline counts from the end of the outage, although the testers have remembered the earlier state.
+func TestDegradedAgainAfterOutage(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		taker, tester := c.Hosts[1], c.Hosts[2]
+		reloadClientCheck(t, c, goodCheck)
+		time.Sleep(10 * time.Second)
+		setWayOf(c, tester, sim.Refused)
+		taker.FailHooks(true)
+		unfinishedTakeover(t, c)
+		time.Sleep(25 * time.Second)
+		taker.FailHooks(false)
+		c.Within(time.Minute, "degraded", findsState(t, tester, availability.Degraded))
+		served := time.Now()
+		c.Holds(5*time.Second, "degraded since the takeover", func() string {
+			if v := tester.Core().Assess(t.Context()).Verdict(); v.State != availability.Degraded || served.Sub(v.Since) > 2*time.Second {
+				return fmt.Sprintf("the verdict is %q, since %v before the takeover", v.Text, served.Sub(v.Since))
+			}
+			return ""
+		})
+		c.World.SetWays(nil)
 		return taker
 	})
 }

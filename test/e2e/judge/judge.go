@@ -90,6 +90,9 @@ const (
 	NoStandby Excuse = "all standbys were away or cut off, too"
 	// Paused is for a host that stands still, and goes on before a takeover. The history has to say unknown.
 	Paused Excuse = "a paused host went on before a takeover"
+	// Frozen is for a host that is cut off during a freeze. No standby asks for its virtual IP, because it could
+	// release the service then. So nothing tells the cut from a firewall before gossip, and the history has to say unknown.
+	Frozen Excuse = "a host was cut off during a freeze"
 	// Unannounced is for the seconds after a takeover by a host that was cut off. Clients still send to the host before it.
 	Unannounced Excuse = "clients had missed the announcements of a host that was cut off"
 	// Connecting is for an outage of a listener that is over before its connection to the backend has timed out.
@@ -222,6 +225,10 @@ func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool
 			if b.length() > shortest && c.Unknown < max(shortest, b.length()-moment) {
 				continue
 			}
+		case Frozen:
+			if c.Unknown < untold.within(b.Span).total()-c.tolerance() {
+				continue
+			}
 		case NoDaemon:
 			if away := untold.within(b.Span).total(); away > unnoticedStandstill && c.Unknown < away-2*c.tolerance() {
 				continue
@@ -262,7 +269,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Paused, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {

@@ -51,6 +51,8 @@ func TestRule(t *testing.T) {
 		"green before a test":        {Case{Down: outage, Untested: []Span{seconds(20, 28)}, Greens: []Green{{Span: seconds(30, 31)}}}, ""},
 		"unknown while paused":       {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Paused, 20, 23), Unknown: 3 * time.Second}, string(Paused)},
 		"partly up while paused":     {Case{BlindSpots: blind(Paused, 20, 40), Unknown: 3 * time.Second}, "denied outage"},
+		"unknown while frozen":       {Case{BlindSpots: blind(Frozen, 20, 40), Unknown: 19 * time.Second}, string(Frozen)},
+		"partly up while frozen":     {Case{BlindSpots: blind(Frozen, 20, 40), Unknown: 15 * time.Second}, "denied outage"},
 		"unannounced for a while":    {Case{Down: []Span{seconds(20, 34)}, BlindSpots: blind(Unannounced, 34, 40)}, string(Unannounced)},
 		"unannounced for too long":   {Case{Down: []Span{seconds(20, 24)}, BlindSpots: blind(Unannounced, 24, 30)}, "outage told too short"},
 		"up while paused":            {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Paused, 20, 23)}, "denied outage"},
