@@ -24,12 +24,19 @@ type Lives struct {
 	age   time.Duration // that they had when they were last seen running
 
 	death    problem.Unit  // the latest one, with the beginning of its outage; zero: there was none
+	trigger  string        // how that unit ended when the outage began
 	lastLife time.Duration // that it has ended
 	short    int           // lives in a row
 }
 
-// Death returns the latest one.
-func (l *Lives) Death() problem.Unit { return l.death }
+// Death returns the latest one. If its outage began otherwise, as with a signal before a failed start, it has both reasons.
+func (l *Lives) Death() problem.Unit {
+	death := l.death
+	if l.trigger != death.Detail {
+		death.Detail = "at first: " + l.trigger + "; later: " + death.Detail
+	}
+	return death
+}
 
 // Started notes that the units were started. If none has died since the last start, their life goes on.
 func (l *Lives) Started(now time.Time) {
@@ -60,6 +67,9 @@ func (l *Lives) OutSince(found time.Time) time.Time {
 
 // Died takes a look that has found a dead unit.
 func (l *Lives) Died(death problem.Unit, at time.Time) {
+	if !l.IsDown() || l.death.Unit != death.Unit {
+		l.trigger = death.Detail
+	}
 	death.Since = l.OutSince(death.Since)
 	if !l.began.IsZero() {
 		l.lastLife, l.short = at.Sub(l.began), l.short+1
