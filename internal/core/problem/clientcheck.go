@@ -37,7 +37,7 @@ var (
 	})
 	// FailsAtTimes leaves the state alone, as Intermittent does: it outlasts the fault.
 	FailsAtTimes = Define[Tests](Row{
-		Code: "fails-at-times", Kind: KindService, Severity: Warning, MayHarm: true,
+		Code: "fails-at-times", Kind: KindService, Severity: Warning, MayHarm: true, EndsLate: true,
 		Title: "the client-check of {alias} fails now and then, and so may clients", Reason: "{detail}",
 		Remedy: "Look for that error in the log of the service on {host}, or on the host before it if the service has just moved. Look also at each of its backends, at its load, and for packet loss on the way to the tested address. " +
 			"This warning ends at most 30 s after the last failure.",

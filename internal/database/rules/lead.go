@@ -101,7 +101,7 @@ func (s *step) primaryFault() error {
 	case !server.Writable && s.isAnotherRun():
 		return errors.New("the server has ended, and was restarted")
 	case !server.Writable: // somebody has made it read-only, or it has restarted and has no RunID
-		return errors.New("the server no longer accepts writes")
+		return errors.New("the server no longer accepts writes: it has become read-only, or a replica")
 	}
 	return nil
 }

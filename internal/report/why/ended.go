@@ -24,7 +24,7 @@ func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
 	case p.resolved.Equal(p.to):
 		p.again = cmp.Or(t.sequel(p, raised), t.lostPrimary(p, stories))
 		if p.again == "" {
-			p.again, p.isRepaired = "Resolved at "+t.clock(p.to), true
+			p.again, p.isRepaired = t.resolution(p), true
 		} else {
 			p.events = selected(p.events, func(e *Event) bool { return !e.is(journal.Over) || !e.Time.Equal(p.to) })
 		}
@@ -34,6 +34,15 @@ func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
 	default:
 		p.again = "The daemon ended before this was resolved. Only if mrkmctl doctor still shows it: " + remedy
 	}
+}
+
+// resolution says when a trouble was repaired. Some end only after a quiet time, long after that.
+func (t *timeline) resolution(p *trouble) string {
+	text := "Resolved at " + t.clock(p.to)
+	if row, _ := problem.Lookup(p.Code); row.EndsLate || row.Lasts > 0 {
+		return text + ", or earlier"
+	}
+	return text
 }
 
 // sequel returns what has ended a trouble, or may have, if that is no repair; else "".

@@ -46,6 +46,10 @@ func (o *errorOnce) shorten(line string) string {
 	return line
 }
 
+func (o *errorOnce) knows(line string) bool {
+	return slices.ContainsFunc(o.known, func(text string) bool { return strings.Contains(line, text) })
+}
+
 // note takes a line that is printed as it is. It returns its error, or "".
 func (o *errorOnce) note(line string) string {
 	i := slices.IndexFunc(o.known, func(text string) bool { return strings.Contains(line, text) })
@@ -70,6 +74,9 @@ func (o *errorOnce) lines(all []string) (short []string) {
 // events returns the next events with shortened texts.
 func (o *errorOnce) events(all []Event) (short []Event) {
 	for _, e := range all {
+		if e.is(journal.Trouble, journal.Over, journal.State) && !o.knows(e.Text) {
+			o.last = "" // a problem can have an error of its own
+		}
 		e.Text = o.shorten(e.Text)
 		short = append(short, e)
 	}

@@ -24,3 +24,15 @@ func TestSameErrorIsTheLastOnePrinted(t *testing.T) {
 		}
 	}
 }
+
+// TestSameErrorFollowsNoProblem: a reader would take the error of the problem for the one that is meant.
+func TestSameErrorFollowsNoProblem(t *testing.T) {
+	const refused = "GET http://127.0.0.1/: connection refused"
+	in := Incident{Causes: []string{"the check failed: " + refused}, Events: []Event{
+		{Text: "the backend gets no clients: connection timed out", Entry: journal.Entry{Event: journal.Trouble}},
+		{Text: "unhealthy: " + refused, Entry: journal.Entry{Event: journal.Unhealthy, Error: refused}},
+	}}
+	if text := in.Text(); strings.Contains(text, sameError) {
+		t.Error(text)
+	}
+}
