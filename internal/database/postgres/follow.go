@@ -31,8 +31,8 @@ type follower struct {
 	logAtFollow atomic.Pointer[service.LogPosition]
 	// followedRun is the run of the server that was last told to follow, see expectUndamagedWAL.
 	followedRun atomic.Pointer[string]
-	// attempts is only used by the runner's calls.
-	attempts followAttempts
+	// lastOrder is for isStuck.
+	lastOrder atomic.Pointer[followOrder]
 }
 
 // retryEvery is how often a replica tries to connect to its primary.
@@ -42,9 +42,6 @@ const retryEvery = "500ms"
 // which it can follow from.
 func (fo *follower) prepare(ctx context.Context, own database.PositionReport, from database.Source) (*session, error) {
 	if err := fo.halter.truncateTornTail(ctx, own); err != nil {
-		return nil, err
-	}
-	if err := fo.restartIfStuck(ctx, own, from); err != nil {
 		return nil, err
 	}
 	if _, err := fo.remote.negotiatePassword(ctx, from); err != nil {
@@ -57,6 +54,12 @@ func (fo *follower) prepare(ctx context.Context, own database.PositionReport, fr
 func (fo *follower) follow(ctx context.Context, own database.PositionReport, from database.Source) error {
 	if err := fo.expectUndamagedWAL(own, from); err != nil {
 		return err
+	}
+	if fo.isStuck(own, from) {
+		var err error
+		if own, err = fo.halter.forgetUnappliedWAL(ctx, own); err != nil {
+			return err
+		}
 	}
 	c, err := fo.prepare(ctx, own, from)
 	if err != nil {
@@ -77,7 +80,11 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 	fo.followedRun.Store(&own.RunID)
 	fo.slotCopier.makeRoundDue()
 	conninfo := fo.remote.streamingConninfo(from, replicaName(fo.opts.Self, from.Timeline))
-	return fo.settings.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", conninfo)
+	if err := fo.settings.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", conninfo); err != nil {
+		return err
+	}
+	fo.lastOrder.Store(&followOrder{position: own.Position, primaryTimeline: from.Timeline})
+	return nil
 }
 
 // fetch makes a halted server follow another replica until it has reached that replica's position.
@@ -129,4 +136,5 @@ func (fo *follower) expectUndamagedWAL(own database.PositionReport, from databas
 func (fo *follower) forgetSource() {
 	fo.logAtFollow.Store(nil)
 	fo.followedRun.Store(nil)
+	fo.lastOrder.Store(nil)
 }

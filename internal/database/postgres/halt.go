@@ -83,17 +83,22 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 			return nil, err // a newer call has interrupted this call, and the server may be a healthy replica
 		}
 		if isReplica {
-			if err := ha.validator.expectStart(ctx, c); err != nil {
-				return nil, err
-			}
-			ha.opts.Log.Info("database: restarting the replica",
-				"alias", ha.opts.Alias, "reason", string(cmp.Or(why, startedOtherwise)))
-			stopping, cancel := context.WithTimeout(ctx, restartStopTimeout)
-			defer cancel()
-			_ = ha.process.stop(stopping, syscall.SIGINT) // otherwise it is killed, and recovers for longer
+			return ha.restart(ctx, c, cmp.Or(why, startedOtherwise))
 		}
 	}
 	return ha.launcher.startAndConnect(ctx, "") // this kills the running server
+}
+
+// restart restarts a replica, unless it would not start again. It returns a new connection.
+func (ha *halter) restart(ctx context.Context, c *session, why database.RestartReason) (*session, error) {
+	if err := ha.validator.expectStart(ctx, c); err != nil {
+		return nil, err
+	}
+	ha.opts.Log.Info("database: restarting the replica", "alias", ha.opts.Alias, "reason", string(why))
+	stopping, cancel := context.WithTimeout(ctx, restartStopTimeout)
+	defer cancel()
+	_ = ha.process.stop(stopping, syscall.SIGINT) // otherwise it is killed, and recovers for longer
+	return ha.launcher.startAndConnect(ctx, "")
 }
 
 // shouldWaitForStart reports whether a server that has refused a connection is left to finish its

@@ -37,16 +37,64 @@ func TestRecordBecomesReadable(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
 	c.AwaitSettled(0)
-	from, damage := sendDamagedRecord(t, c)
+	_, damage := sendDamagedRecord(t, c)
 	s := c.Hosts[1].Server.(testServer)
 	own, err := s.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.follower.attempts = followAttempts{last: followAttempt{from: own.Position, sourceTimeline: from.Timeline}}
 	damage.write(t, s, 'x')
-	if err := s.Follow(t.Context(), own, from); !errors.Is(err, errChanged) {
-		t.Errorf("it follows with other data than it has reported: %v", err)
+	if _, err := s.halter.forgetUnappliedWAL(t.Context(), own); !errors.Is(err, errChanged) {
+		t.Errorf("it would follow with other data than it has reported: %v", err)
+	}
+}
+
+// TestStuckReplicaConfirmsNothing: while the primary with the damaged record lives, its clients wait. The next takeover would lose their commits.
+func TestStuckReplicaConfirmsNothing(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.AwaitSettled(0)
+	primary, s := c.Hosts[0], c.Hosts[1].Server
+	primary.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+	from, _ := sendDamagedRecord(t, c)
+	runs := map[string]bool{}
+	for range 3 {
+		own, err := s.HaltReplication(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		runs[own.RunID] = true
+		if err := s.Follow(t.Context(), own, from); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if confirmed := primary.Insert(0, 1); len(runs) > 1 || confirmed != nil {
+		t.Errorf("the replica has had %d runs, and has confirmed %v", len(runs), confirmed)
+	}
+}
+
+func TestIsStuck(t *testing.T) {
+	at := func(timeline, offset uint64) (r database.PositionReport) {
+		r.Timeline, r.Offset = timeline, offset
+		return r
+	}
+	order := &followOrder{position: at(1, 500).Position, primaryTimeline: 2}
+	for name, c := range map[string]struct {
+		last         *followOrder
+		own, primary database.PositionReport
+		want         bool
+	}{
+		"the second order": {order, at(1, 500), at(2, 900), true},
+		"the first order":  {nil, at(1, 500), at(2, 900), false},
+		"it has got on":    {order, at(1, 600), at(2, 900), false},
+		"another primary":  {order, at(1, 500), at(3, 900), false},
+	} {
+		var fo follower
+		fo.lastOrder.Store(c.last)
+		if got := fo.isStuck(c.own, database.Source{PositionReport: c.primary}); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
 	}
 }
 
