@@ -87,6 +87,7 @@ func TestWhatClientChecksTest(t *testing.T) {
 		{front + "10.0.0.100:80\n" + udp, "dns_check('shop.example', port=80) or tcp_check 80", false, false},
 		{front + "10.0.0.100:80\n", "dns_check('shop.example', port=80)", false, false},
 		{front + "10.0.0.100:80\n" + udp + "  back:\n    backends: [10.0.0.3:8000]\n    listen: 10.0.0.100:80\n", "dns_check('shop.example', port=80) or tcp_check 80", true, false},
+		{front + "10.0.0.100:80\n  back:\n    backends: [10.0.0.3:8000]\n    listen: 0.0.0.0:80\n", "dns_check('shop.example', port=80) or tcp_check 80", false, false},
 		{"address: 10.0.0.1\n", "dns_check 'shop.example'", false, true},
 		{"address: 10.0.0.1\n", "http_get /", false, false},
 		{"address: 10.0.0.1\nport: 5300\n", "dns_check 'shop.example'", false, false},

@@ -449,20 +449,22 @@ func (d Duty) ClientCheckTarget(port uint16) (at netip.AddrPort, found bool) {
 }
 
 // TestedListeners returns the names of the listeners that serve the only address and port that the client check of an alias tests:
-// one for each network that it uses. There are none if another program may answer a part of the check.
+// at least one for each network that it uses. There are none if another program may answer a part of the check.
 func (c *Config) TestedListeners(d Duty) (names []string) {
 	if d.ClientCheck == nil {
 		return nil
 	}
 	tcp, udp := d.ClientCheck.Networks()
 	isOwn := func(a netip.Addr) bool { return c.AliasOfVIP(a) == d.Name } // on the active host
+	hasTCP, hasUDP := false, false
 	for _, p := range c.Proxies {
 		isTested := p.UDP && udp || !p.UDP && tcp
 		if at, found := d.ClientCheckTarget(p.Listen.Port()); isTested && found && ReachesListener(at, p.Listen, isOwn) {
 			names = append(names, p.Name)
+			hasTCP, hasUDP = hasTCP || !p.UDP, hasUDP || p.UDP
 		}
 	}
-	if tcp && udp && len(names) < 2 {
+	if tcp != hasTCP || udp != hasUDP {
 		return nil
 	}
 	return names

@@ -51,7 +51,7 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 			if m.isCutWithoutTakeover(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
 			}
-			if m.isCutDuringFreeze(mishaps) {
+			if m.isOnHostOf(subject.Name) && m.isCutDuringFreeze(mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.Frozen})
 			}
 			if m.lacksStandby(subject.Name, mishaps) {
@@ -115,13 +115,20 @@ func (m *mishap) isCutWithoutTakeover(alias string, all []*mishap) bool {
 
 // isCutDuringFreeze reports whether a freeze has kept all standbys from asking for the virtual IPs of a host that was cut off.
 func (m *mishap) isCutDuringFreeze(all []*mishap) bool {
-	return m.network && !m.doubtful && slices.ContainsFunc(all, func(o *mishap) bool { return o.holdsAliases && o.overlaps(m) })
+	spansCut := func(o *mishap) bool {
+		return o.holdsAliases && o.began.Before(m.began.Add(takeoverAfter)) && o.ended.Add(takeoverAfter).After(m.ended)
+	}
+	return m.network && !m.doubtful && slices.ContainsFunc(all, spansCut)
+}
+
+// isOnHostOf reports whether the fault is on a candidate of an alias.
+func (m *mishap) isOnHostOf(alias string) bool {
+	return slices.ContainsFunc(mixedAliases, func(a mixedAlias) bool { return a.name == alias && slices.Contains(a.candidates, m.host.number) })
 }
 
 // silencesStandby reports whether another fault silences another host of an alias during this one.
 func (m *mishap) silencesStandby(o *mishap, alias string) bool {
-	isOfAlias := func(a mixedAlias) bool { return a.name == alias && slices.Contains(a.candidates, o.host.number) }
-	return o.host != m.host && o.silent && o.overlaps(m) && slices.ContainsFunc(mixedAliases, isOfAlias)
+	return o.host != m.host && o.silent && o.overlaps(m) && o.isOnHostOf(alias)
 }
 
 // standbyReturns returns when the first of the other hosts of an alias was back from a fault, or else the end of this one.

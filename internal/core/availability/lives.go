@@ -29,7 +29,7 @@ type Lives struct {
 	short    int           // lives in a row
 }
 
-// Death returns the latest one. If its outage began otherwise, as with a signal before a failed start, it has both reasons.
+// Death returns the latest death. If the outage began with another reason, such as a signal before a failed start, it has both.
 func (l *Lives) Death() problem.Unit {
 	death := l.death
 	if l.trigger != death.Detail {

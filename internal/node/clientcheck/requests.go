@@ -30,12 +30,12 @@ type question struct {
 // verdict is what the sender has concluded from all testers. The zero value is that clients are served.
 type verdict struct {
 	State availability.State `json:"state"`
-	For   time.Duration      `json:"for"`
+	// For is how long the state has lasted. It is 0 if the sender only remembers the verdict of earlier tests, as during a takeover.
+	For time.Duration `json:"for"`
 	// ByListener reports that the service is down only because a listener is: the tests alone prove no outage.
 	ByListener bool `json:"by_listener,omitempty"`
 }
 
-// isRemembered reports whether a verdict is that of earlier tests, as during a takeover. It has no duration then.
 func (v verdict) isRemembered() bool { return v.For == 0 }
 
 // result is what a tester knows of one alias. The zero value means that no test has ended yet.

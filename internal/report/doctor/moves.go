@@ -15,7 +15,7 @@ import (
 // This file decides which remedies advise a move.
 
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
-// for a listener at a virtual IP that has no backend, if the standbys have found one since, and likewise for a resolver.
+// for a listener of a service that has no backend, if the standbys have found one since, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
 	for _, s := range services {
@@ -84,7 +84,7 @@ func (x *search) isReplicated(f *fault) bool {
 }
 
 // harmOn returns the worst that clients would meet on another host: a problem of their service, of a
-// listener at its virtual IPs, or of the resolver that they use. On a standby, it harms no service yet.
+// listener that serves its virtual IPs, or of the resolver that they use. On a standby, it harms no service yet.
 func (x *search) harmOn(next roster.Candidate, s roster.Service) (worst problem.Harm) {
 	if next.KeepsTurn { // it cannot serve them
 		return problem.AllClients

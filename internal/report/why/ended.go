@@ -39,7 +39,7 @@ func (t *timeline) conclude(p *trouble, raised []*trouble, stories []*story) {
 // resolution says when a trouble was repaired. Some end only after a quiet time, long after that.
 func (t *timeline) resolution(p *trouble) string {
 	text := "Resolved at " + t.clock(p.to)
-	if row, _ := problem.Lookup(p.Code); row.EndsLate || row.Lasts > 0 {
+	if row, _ := problem.Lookup(p.Code); row.EndsLate || max(row.Lasts, row.Lingers) > 0 {
 		return text + ", or earlier"
 	}
 	return text
