@@ -19,7 +19,7 @@ const maxReply = 64 << 10
 
 func init() { newProbe["redis_check"] = redisCheck }
 
-// redisCheck logs in if there is a password, pings the server, and checks its role if the
+// redisCheck logs in if there is a user or a password, pings the server, and checks its role if the
 // call has one. PING itself fails while the server loads its data, and without a master if
 // replica-serve-stale-data is off.
 func redisCheck(c expr.Call) Probe {
@@ -31,10 +31,8 @@ func redisCheck(c expr.Call) Probe {
 				return err
 			}
 			r := newRedisClient(ctx, conn)
-			if c.Value("password") != nil {
-				if err := r.expect("OK", "AUTH", c.Text("password")); err != nil {
-					return err
-				}
+			if err := r.logIn(c); err != nil {
+				return err
 			}
 			if err := r.expect("PONG", "PING"); err != nil {
 				return err
@@ -98,6 +96,17 @@ type redisClient struct {
 
 func newRedisClient(ctx context.Context, conn *limitedConn) *redisClient {
 	return &redisClient{ctx: ctx, w: conn, r: bufio.NewReader(conn)}
+}
+
+// logIn logs in as the user of a call. Without one, a password is that of the default user.
+func (c *redisClient) logIn(call expr.Call) error {
+	switch {
+	case call.Value("user") != nil: // one with nopass accepts any password
+		return c.expect("OK", "AUTH", call.Text("user"), call.Text("password"))
+	case call.Value("password") != nil:
+		return c.expect("OK", "AUTH", call.Text("password"))
+	}
+	return nil
 }
 
 // expect sends a command and returns an error for any other reply.

@@ -61,6 +61,13 @@ func TestRedis(t *testing.T) {
 		}
 	}
 
+	asApp := check("redis_check OPEN, password='letmein', user='app'")
+	fails(t, asApp, "AUTH: WRONGPASS")
+	command(t, open, "ACL", "SETUSER", "app", "on", ">letmein", "+ping")
+	succeeds(t, asApp)
+	command(t, open, "ACL", "SETUSER", "app", "nopass")
+	succeeds(t, check("redis_check OPEN, user='app'"))
+
 	command(t, open, "CONFIG", "SET", "maxclients", "1")
 	held, err := net.Dial("tcp", net.JoinHostPort(open, "6379"))
 	if err != nil {
