@@ -62,7 +62,7 @@ var (
 	Behind = Define[AliasDetail](Row{
 		Code: "replica-behind", Kind: KindDatabase, Severity: Info, Effect: Doubts, Explains: []Code{OnlyCopy.Code},
 		Title: "the replica of {alias} on {host} has not caught up", Reason: "{detail}",
-		Remedy: "It needs a primary that runs, and time to get everything from it. If that takes too long, the log of its server may say why. Until then, any host that is ready goes first.",
+		Remedy: "It needs a primary that runs, and time to get everything from it. If that takes too long, the logs of both servers may say why. Until then, any host that is ready goes first.",
 	})
 	Unready = Define[AliasDetail](Row{
 		Code: "database-unready", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Explains: []Code{Unfollowing.Code},

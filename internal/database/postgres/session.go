@@ -61,6 +61,11 @@ const resetSettingsQuery = `SELECT count(set_config(name, boot_val, false)) FROM
  WHERE EXISTS (SELECT FROM pg_db_role_setting) AND context = 'user'
  AND (source IN ('database', 'user', 'database user') OR source = 'global' AND name = 'default_transaction_read_only')`
 
+// liftNewerTimeouts switches off the timeouts that PostgreSQL 14 and 17 have added. An older server would
+// refuse a login that names them.
+const liftNewerTimeouts = `SELECT count(set_config(name, '0', false))
+ FROM unnest(ARRAY['idle_session_timeout', 'transaction_timeout']) name WHERE current_setting(name, true) IS NOT NULL; `
+
 // suppressStatementLog keeps the statements of a session out of the server log. Only a superuser
 // may set that.
 const suppressStatementLog = `SET log_statement = none; SET log_min_error_statement = panic; SET log_min_duration_statement = -1;
@@ -123,7 +128,7 @@ func openAs(ctx context.Context, cfg *pgconn.Config, use purpose, isSender bool)
 }
 
 func (c *session) resetForeignSettings(ctx context.Context) error {
-	statements := resetSettingsQuery
+	statements := liftNewerTimeouts + resetSettingsQuery
 	if c.isSuperuser() {
 		statements = suppressStatementLog + statements
 	}
