@@ -68,11 +68,10 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 	if len(working) == 0 {
 		return
 	}
-	alias := string(shell.Word(s.Name))
-	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move " + alias
+	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move " + string(shell.Word(s.Name))
 	if next, _ := s.Next(); len(working) < len(standbys) || x.harmOn(next, s) == problem.AllClients {
 		name := x.name(working[0].Address)
-		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move " + alias + " " + string(shell.Word(name))
+		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name))
 	}
 	f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 }
