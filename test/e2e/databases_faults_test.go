@@ -200,6 +200,7 @@ func isSuspended(pid int) bool {
 func (d *databases) powerOff(t *testing.T, h *host) {
 	t.Helper()
 	d.notePowerFailure(h)
+	noteNow(&d.effects.offAt, h)
 	d.endAll(t, h)
 	d.effects.powerFailed = true
 	if disk := d.disks[h]; disk != nil {

@@ -23,6 +23,7 @@ type effects struct {
 	dataDestroyed bool // a disk was lost or set back, or the memory of a Redis. A person may have to decide
 	// filledAt is when the disk of a host began to fill, and cutAt when a host was cut off.
 	filledAt, cutAt map[*host]time.Time
+	offAt           map[*host]time.Time // when a host lost its power
 	// All processes of a host stood still from pausedAt to continuedAt.
 	pausedAt, continuedAt map[*host]time.Time
 }

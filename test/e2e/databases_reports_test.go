@@ -45,6 +45,9 @@ func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time, b
 // How long a primary goes without a test write, and how long its lease lasts.
 const probeEvery, leaseLasts = 5 * time.Second, 3 * time.Second
 
+// blockedAfter is how long commits wait until that is a problem.
+const blockedAfter = 2 * time.Second
+
 // blindSpots returns the times of a fault in which no daemon can know what clients get. docs/limits.md states each.
 func (d *databases) blindSpots(during judge.Span, before, after *host) (all []judge.BlindSpot) {
 	add := func(from, to time.Time, excuse judge.Excuse) {
@@ -59,6 +62,9 @@ func (d *databases) blindSpots(during judge.Span, before, after *host) (all []ju
 	}
 	if at, cut := d.effects.cutAt[before]; cut && after == before {
 		add(at, at.Add(leaseLasts), judge.Leased)
+	}
+	if at, isOff := d.effects.offAt[before]; isOff {
+		add(at.Add(-blockedAfter), at, judge.Unrecorded)
 	}
 	if at, paused := d.effects.pausedAt[before]; paused && after == before {
 		add(at, d.effects.continuedAt[before], judge.Paused)

@@ -82,6 +82,8 @@ const (
 	Deaf Excuse = "a host received nothing, and was still heard"
 	// Unprobed is for the seconds between a full disk and the next test write.
 	Unprobed Excuse = "no test write had failed yet"
+	// Unrecorded is for the seconds in which a primary has not noticed yet that commits wait, if it loses its power then.
+	Unrecorded Excuse = "a host lost its power before it had noticed the fault"
 	// Leased is for the seconds in which a host that is cut off still has its lease, if it is back before a takeover.
 	Leased Excuse = "a cut-off host still had its lease, and no other one took over"
 	// NoTaker is for a host that is cut off while no other one may take over, until gossip finds it dead.
@@ -269,7 +271,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if slices.Contains([]Excuse{Doubt, Unprobed, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Unrecorded, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
