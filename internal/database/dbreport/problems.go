@@ -109,7 +109,7 @@ var (
 	})
 	// The clients of a server that is only slow, or refuses only the daemon, may be served.
 	silent = Define[problem.AliasDetail](problem.Row{
-		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second, FromLastGood: true,
+		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second, FromLastGood: true, EndsLate: true,
 		Title:  "the primary of {alias} on {host} does not answer the daemon",
 		Remedy: "Look at the load and the disks of {host}, and into the log of the server. " + silenceMoves, Besides: silenceMoves,
 	})

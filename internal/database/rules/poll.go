@@ -17,6 +17,7 @@ func (s *step) polled(status database.Status) {
 	s.Polls.Failures, s.Polls.Error = 0, ""
 	s.Polls.Hangs, s.Polls.HangsBecause = 0, nil
 	s.Polls.PolledAt = s.now
+	s.noteAnswer()
 	s.trackRole()
 	s.trackTrail()
 	s.advanceWatermark()
@@ -33,6 +34,9 @@ func (s *step) pollFailed(ev PollFailed) {
 		s.Polls.HangsBecause = ev.Status.Unready
 	} else if ev.InTime {
 		s.Polls.Error = oneLine(ev.Err.Error())
+	}
+	if s.Polls.Error == "" {
+		s.noteTimeout()
 	}
 	s.countHang(ev.Err)
 	if s.Polls.Failures < maxFailedPolls {

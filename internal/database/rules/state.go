@@ -129,6 +129,8 @@ type PollState struct {
 	DeadlockSince time.Time
 	// PolledAt is when the last poll succeeded.
 	PolledAt time.Time
+	// Silence is the latest time in which the server has not answered in time. No rule depends on it.
+	Silence Silence
 	// Congestion is how the clients are doing. No rule depends on it.
 	Congestion database.Congestion
 

@@ -124,6 +124,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Stall = s.Server.Stall
 	d.Unsent = s.Server.Unsent
 	d.ShutsOut = s.Server.ShutsOut
+	d.SilentSince = s.Polls.Silence.Since
 	if s.Polls.Failures > 0 {
 		d.SilentSince = s.Polls.PolledAt
 		d.Faults.Silent = s.Polls.HangsBecause

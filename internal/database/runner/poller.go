@@ -60,6 +60,15 @@ type pollEnded struct {
 	inTime                bool
 }
 
+// untilNext returns the time until the next regular poll, so that other events do not delay it. One
+// that is overdue follows the end of the call that has the connection.
+func (p *poller) untilNext() time.Duration {
+	if left := idleTick - time.Since(p.startedAt); left > 0 {
+		return left
+	}
+	return idleTick
+}
+
 // poll starts a poll, or requests one if the connection is busy.
 func (e *executor) poll() {
 	p := &e.poller

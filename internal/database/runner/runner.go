@@ -272,7 +272,7 @@ func (r *Runner) Run(ctx context.Context) error {
 		if time.Since(e.poller.startedAt) >= idleTick {
 			e.poll()
 		}
-		timer.Reset(tickOf(r.State()))
+		timer.Reset(min(tickOf(r.State()), e.poller.untilNext()))
 	}
 }
 

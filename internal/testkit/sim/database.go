@@ -48,6 +48,8 @@ type ServerFaults struct {
 	Ending database.Ending
 	// LogHangs: nobody can read that log.
 	LogHangs bool
+	// SilentUntil: a poll waits until then, or until its timeout.
+	SilentUntil time.Time
 	// PausesWrites: as the primary, it counts as hung, and says why. Unexamined: as the primary, it fails examinations.
 	PausesWrites, Unexamined bool
 	// FullIn is the run of the server in which it has no room for clients.

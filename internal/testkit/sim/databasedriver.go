@@ -79,7 +79,26 @@ func (d *driver) report(ctx context.Context, steps ...func() error) (r database.
 
 func (d *driver) server() *modelserver.Server { return d.servers.Servers[d.host] }
 
-func (d *driver) Poll(context.Context) (s database.Status, err error) {
+// awaitAnswer waits while the server is silent.
+func (d *driver) awaitAnswer(ctx context.Context) error {
+	d.db.mu.Lock()
+	silence := time.Until(d.db.faults[d.host].SilentUntil)
+	d.db.mu.Unlock()
+	if silence <= 0 {
+		return nil
+	}
+	select {
+	case <-time.After(silence):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (d *driver) Poll(ctx context.Context) (s database.Status, err error) {
+	if err := d.awaitAnswer(ctx); err != nil {
+		return s, err
+	}
 	err = d.do(func() error {
 		s = d.servers.Poll(d.host)
 		if s.Up && s.RunID == d.db.faults[d.host].FullIn {

@@ -43,6 +43,26 @@ func TestDatabaseRestartBetweenPolls(t *testing.T) {
 	}
 }
 
+// Wherever a short hang of the primary falls between polls, the history has it from 3 s on, and not below 2 s.
+func TestShortHangIsInHistory(t *testing.T) {
+	for offset := 10 * time.Millisecond; offset < time.Second; offset += 245 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			s := newDatabaseStory(t, sim.NewCluster(t, 3))
+			defer s.end()
+			s.setUp()
+			time.Sleep(time.Minute + offset)
+			hang := func(length time.Duration) string {
+				began := time.Now()
+				s.Database.ChangeFaults(s.Hosts[0], func(f *sim.ServerFaults) { f.SilentUntil = began.Add(length) })
+				time.Sleep(20 * time.Second)
+				return historyOn(t, s.Hosts[2], sim.Service, began.Add(-2*time.Second)).Text()
+			}
+			wantWords(t, hang(1900*time.Millisecond), "nothing happened")
+			wantWords(t, hang(3050*time.Millisecond), "was degraded for up to", "does not answer the daemon", "!is degraded")
+		})
+	}
+}
+
 // Two hosts take turns in waiting for the data of a dead primary. Each wait ends with its attempt, after at most 8 s.
 func TestWaitForDataEndsWithAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
