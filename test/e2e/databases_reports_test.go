@@ -64,7 +64,7 @@ func (d *databases) blindSpots(during judge.Span, before, after *host) (all []ju
 		add(at, at.Add(leaseLasts), judge.Leased)
 	}
 	if at, isOff := d.effects.offAt[before]; isOff {
-		add(at.Add(-blockedAfter), at, judge.Unrecorded)
+		add(at.Add(-blockedAfter), at.Add(-blockedAfter), judge.Unrecorded) // with the tolerance, it ends at the loss
 	}
 	if at, paused := d.effects.pausedAt[before]; paused && after == before {
 		add(at, d.effects.continuedAt[before], judge.Paused)

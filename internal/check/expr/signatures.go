@@ -143,7 +143,7 @@ var signatures = []Signature{
 		{Name: "password", Type: Text, Secret: true},
 		{Name: "role", Type: Role},
 		{Name: "tls", Type: Bool, Default: false},
-		{Name: "user", Type: Text},
+		{Name: "user", Type: Text, Named: true},
 	}},
 	{"sentinel_check", []Param{
 		{Name: "master", Type: Text, Required: true},

@@ -32,34 +32,33 @@ func TestLoginNamesTheRealSocket(t *testing.T) {
 	}
 }
 
-// TestIdleTimeoutSparesTheDaemon: a setting for clients must not make the server seem silent.
-func TestIdleTimeoutSparesTheDaemon(t *testing.T) {
+// TestTimeoutsSpareTheDaemon: a setting for clients must not make the server seem silent. It tries those that the version has.
+func TestTimeoutsSpareTheDaemon(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	own, err := s.local.connect(t.Context())
+	const timeouts = ` FROM pg_settings WHERE name IN ('statement_timeout', 'lock_timeout', 'idle_session_timeout', 'transaction_timeout')`
+	names, err := s.SQL(t.Context(), "SELECT string_agg(name, ' ')"+timeouts)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer own.close()
-	if !own.is(t.Context(), "current_setting('server_version_num')::int >= 140000") {
-		return // it lacks the setting, and has admitted the daemon
-	}
-	client := s.application(t, s.data.Owner.Name, usualDatabase)
-	for _, statement := range []string{"ALTER SYSTEM SET idle_session_timeout = '1h'", "SELECT pg_reload_conf()"} {
-		if _, err := own.row(t.Context(), statement); err != nil {
+	for name := range strings.FieldsSeq(names[0]) {
+		if _, err := s.SQL(t.Context(), "ALTER SYSTEM SET "+name+" = '1h'"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	const hasTimeout = "current_setting('idle_session_timeout') = '1h'"
+	if _, err := s.SQL(t.Context(), "SELECT pg_reload_conf()"); err != nil {
+		t.Fatal(err)
+	}
+	client := s.application(t, s.data.Owner.Name, usualDatabase)
 	if err := needs.Poll(func() error {
-		if !client.is(t.Context(), hasTimeout) {
-			return errors.New("clients lack the timeout")
+		if !client.is(t.Context(), "(SELECT bool_and(setting <> '0')"+timeouts+")") {
+			return errors.New("clients lack a timeout")
 		}
 		return nil
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if row, err := s.SQL(t.Context(), "SHOW idle_session_timeout"); err != nil || row[0] != "0" {
-		t.Errorf("a session of the daemon has the timeout %v: %v", row, err)
+	if row, err := s.SQL(t.Context(), "SELECT coalesce(string_agg(name, ', '), '')"+timeouts+" AND setting <> '0'"); err != nil || row[0] != "" {
+		t.Errorf("a session of the daemon has %v: %v", row, err)
 	}
 }

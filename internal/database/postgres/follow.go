@@ -31,8 +31,8 @@ type follower struct {
 	logAtFollow atomic.Pointer[service.LogPosition]
 	// followedRun is the run of the server that was last told to follow, see expectUndamagedWAL.
 	followedRun atomic.Pointer[string]
-	// lastOrder is for isStuck.
-	lastOrder atomic.Pointer[followOrder]
+	// lastOrder is the latest order, and restartedFor the one for which the server was restarted: see isStuck.
+	lastOrder, restartedFor atomic.Pointer[followOrder]
 }
 
 // retryEvery is how often a replica tries to connect to its primary.
@@ -55,11 +55,9 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 	if err := fo.expectUndamagedWAL(own, from); err != nil {
 		return err
 	}
-	if fo.isStuck(own, from) {
-		var err error
-		if own, err = fo.halter.forgetUnappliedWAL(ctx, own); err != nil {
-			return err
-		}
+	own, err := fo.unstick(ctx, own, from)
+	if err != nil {
+		return err
 	}
 	c, err := fo.prepare(ctx, own, from)
 	if err != nil {
@@ -83,7 +81,7 @@ func (fo *follower) follow(ctx context.Context, own database.PositionReport, fro
 	if err := fo.settings.set(ctx, c, retryDelay, retryEvery, "primary_conninfo", conninfo); err != nil {
 		return err
 	}
-	fo.lastOrder.Store(&followOrder{position: own.Position, primaryTimeline: from.Timeline})
+	fo.lastOrder.Store(new(orderOf(own, from)))
 	return nil
 }
 
@@ -137,4 +135,5 @@ func (fo *follower) forgetSource() {
 	fo.logAtFollow.Store(nil)
 	fo.followedRun.Store(nil)
 	fo.lastOrder.Store(nil)
+	fo.restartedFor.Store(nil)
 }

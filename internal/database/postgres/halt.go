@@ -98,6 +98,9 @@ func (ha *halter) restart(ctx context.Context, c *session, why database.RestartR
 	stopping, cancel := context.WithTimeout(ctx, restartStopTimeout)
 	defer cancel()
 	_ = ha.process.stop(stopping, syscall.SIGINT) // otherwise it is killed, and recovers for longer
+	if ctx.Err() != nil {
+		return nil, ctx.Err() // a call that has been cancelled kills nothing
+	}
 	return ha.launcher.startAndConnect(ctx, "")
 }
 

@@ -16,16 +16,31 @@ type followOrder struct {
 	primaryTimeline uint64
 }
 
+func orderOf(own database.PositionReport, from database.Source) followOrder {
+	return followOrder{position: own.Position, primaryTimeline: from.Timeline}
+}
+
 // isStuck reports whether the server has applied nothing since it was told to follow this primary, whose
 // timeline is newer than its own.
 //
 // The first order is never in doubt: the WAL of a lost primary often ends within a record, which does no
-// harm, and commits wait for the first replica. And a replica has to stay stuck with the primary that has
-// the damaged record. After a restart it would confirm later commits, which it can never apply.
+// harm, and commits wait for the first replica. A restart for the primary of the same timeline would only
+// confirm later commits, which the replica can never apply. And one restart is enough: each disconnects the readers.
 func (fo *follower) isStuck(own database.PositionReport, from database.Source) bool {
-	last := fo.lastOrder.Load()
-	isRepeated := last != nil && *last == followOrder{position: own.Position, primaryTimeline: from.Timeline}
-	return isRepeated && from.Timeline > own.Timeline
+	is := func(earlier *followOrder) bool { return earlier != nil && *earlier == orderOf(own, from) }
+	return is(fo.lastOrder.Load()) && from.Timeline > own.Timeline && !is(fo.restartedFor.Load())
+}
+
+// unstick restarts a server that is stuck, and returns its report.
+func (fo *follower) unstick(ctx context.Context, own database.PositionReport, from database.Source) (database.PositionReport, error) {
+	if !fo.isStuck(own, from) {
+		return own, nil
+	}
+	after, err := fo.halter.forgetUnappliedWAL(ctx, own)
+	if err == nil && after.RunID != own.RunID {
+		fo.restartedFor.Store(new(orderOf(own, from)))
+	}
+	return after, err
 }
 
 // forgetUnappliedWAL restarts a halted server that has received more than it could apply, and returns its
@@ -38,7 +53,7 @@ func (ha *halter) forgetUnappliedWAL(ctx context.Context, own database.PositionR
 	}
 	defer c.close()
 	now, _, err := ha.status.readHalted(ctx, c)
-	if err != nil || now.Unapplied == 0 {
+	if err != nil || now.Unapplied == 0 || !ha.validator.startsAgain(ctx, c) { // it may follow without a restart
 		return own, err
 	}
 	next, err := ha.restart(ctx, c, hasUnreadableWAL)

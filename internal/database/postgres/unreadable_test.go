@@ -37,15 +37,17 @@ func TestRecordBecomesReadable(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	c.Take(0)
 	c.AwaitSettled(0)
-	_, damage := sendDamagedRecord(t, c)
+	from, damage := sendDamagedRecord(t, c)
 	s := c.Hosts[1].Server.(testServer)
 	own, err := s.HaltReplication(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	damage.write(t, s, 'x')
-	if _, err := s.halter.forgetUnappliedWAL(t.Context(), own); !errors.Is(err, errChanged) {
-		t.Errorf("it would follow with other data than it has reported: %v", err)
+	from.Timeline++
+	s.follower.lastOrder.Store(new(orderOf(own, from)))
+	if err := s.Follow(t.Context(), own, from); !errors.Is(err, errChanged) {
+		t.Errorf("it follows with other data than it has reported: %v", err)
 	}
 }
 
@@ -81,17 +83,20 @@ func TestIsStuck(t *testing.T) {
 	}
 	order := &followOrder{position: at(1, 500).Position, primaryTimeline: 2}
 	for name, c := range map[string]struct {
-		last         *followOrder
-		own, primary database.PositionReport
-		want         bool
+		last, restartedFor *followOrder
+		own, primary       database.PositionReport
+		want               bool
 	}{
-		"the second order": {order, at(1, 500), at(2, 900), true},
-		"the first order":  {nil, at(1, 500), at(2, 900), false},
-		"it has got on":    {order, at(1, 600), at(2, 900), false},
-		"another primary":  {order, at(1, 500), at(3, 900), false},
+		"the second order":  {last: order, own: at(1, 500), primary: at(2, 900), want: true},
+		"the first order":   {own: at(1, 500), primary: at(2, 900)},
+		"it has got on":     {last: order, own: at(1, 600), primary: at(2, 900)},
+		"another primary":   {last: order, own: at(1, 500), primary: at(3, 900)},
+		"the same timeline": {last: new(followOrder{order.position, 1}), own: at(1, 500), primary: at(1, 900)},
+		"after a restart":   {last: order, restartedFor: order, own: at(1, 500), primary: at(2, 900)},
 	} {
 		var fo follower
 		fo.lastOrder.Store(c.last)
+		fo.restartedFor.Store(c.restartedFor)
 		if got := fo.isStuck(c.own, database.Source{PositionReport: c.primary}); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}

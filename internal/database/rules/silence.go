@@ -8,9 +8,8 @@ import "time"
 const (
 	// silenceLingers is how long a poll that has timed out counts at least.
 	silenceLingers = 900 * time.Millisecond
-	// timelyFailure is by when after the last answer a poll has timed out. If it is later, the
-	// reports have seen the earlier ones, or the daemon itself stood still.
-	timelyFailure = 5 * time.Second
+	// longSilence is a silence that needs no lingering: the reports have seen it, or the daemon itself stood still.
+	longSilence = 5 * time.Second
 )
 
 // Silence is a time in which a poll has timed out. The zero value: there is none.
@@ -19,15 +18,15 @@ type Silence struct {
 	Since, TimedOut time.Time
 }
 
-// noteTimeout takes a poll that has timed out.
+// noteTimeout records the silence of a primary whose poll has timed out.
 func (s *step) noteTimeout() {
 	s.Polls.Silence = Silence{}
-	if s.Phase == Primary && s.now.Sub(s.Polls.PolledAt) < timelyFailure {
+	if s.Phase == Primary && s.now.Sub(s.Polls.PolledAt) < longSilence {
 		s.Polls.Silence = Silence{Since: s.Polls.PolledAt, TimedOut: s.now}
 	}
 }
 
-// noteAnswer takes a poll that has succeeded.
+// noteAnswer ends a silence that has lingered for long enough.
 func (s *step) noteAnswer() {
 	if s.now.Sub(s.Polls.Silence.TimedOut) >= silenceLingers {
 		s.Polls.Silence = Silence{}

@@ -60,8 +60,8 @@ type pollEnded struct {
 	inTime                bool
 }
 
-// untilNext returns the time until the next regular poll, so that other events do not delay it. One
-// that is overdue follows the end of the call that has the connection.
+// untilNext returns the time until the next regular poll, so that other events do not delay it. If
+// that time has passed, the connection is busy, and the poll starts when it is free.
 func (p *poller) untilNext() time.Duration {
 	if left := idleTick - time.Since(p.startedAt); left > 0 {
 		return left
