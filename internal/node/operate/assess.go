@@ -27,7 +27,7 @@ const (
 	// factsKept is how long nobody asks again, and factsCount how long they count if that fails.
 	factsKept, factsCount = time.Second, 15 * time.Second
 	// A living host counts as silent when silentRequests in a row have had no reply for silentAfter:
-	// a few can get lost.
+	// a few can get lost. If its heartbeats arrive meanwhile, only its problems are unknown.
 	silentAfter, silentRequests = 5 * time.Second, 3
 	// forgottenAfter is the longest gap between such requests. After a longer one, the count begins
 	// again.
@@ -77,6 +77,8 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Untold = &problem.NotAsked
 		case a.received.IsZero() || a.asked.Sub(a.received) > factsCount:
 			h.Untold = &problem.NoReport
+		case a.isSilent() && h.IsAlive(): // only its heartbeats come in time
+			h.Untold = &problem.NoReport
 		case a.missed > 0 && c.isDeaf(h.Address): // its facts are from before the fault
 			h.Untold = &problem.NoReport
 		case a.missed > 0 && !life.Far && !life.Answered: // its heartbeats may have waited while this daemon stood still
@@ -102,11 +104,12 @@ func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts 
 			lateElsewhere = lateElsewhere || other.missed == 0 && expects && !hears
 		}
 		isUnheard := !c.Gossip.Hears(m.Owner) || time.Since(life.Last) > unheardAfter // takeover-after can be longer
+		beats := !life.Far && !life.Last.IsZero() && !isUnheard // it may be slow to reply, but no host replaces it
 		switch late := !life.Far && !life.Last.IsZero() && isUnheard || life.Far && lateElsewhere; {
 		case m.Owner == c.View().Self():
 		case heard && m.Status == catalog.Dead:
 			contacts[m.Owner] = roster.Deaf
-		case !heard && m.Status == catalog.Alive && (a.isSilent() || a.missed > 0 && late):
+		case !heard && m.Status == catalog.Alive && (a.isSilent() && !beats || a.missed > 0 && late):
 			contacts[m.Owner] = roster.Silent
 		}
 	}

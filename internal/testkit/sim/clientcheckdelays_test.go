@@ -50,6 +50,23 @@ func TestSlowTesters(t *testing.T) {
 	})
 }
 
+// TestSlowHostIsNotSilent: its replies come too late, as behind a saturated link, and its heartbeats arrive.
+// No host takes over, and none knows what its clients get.
+func TestSlowHostIsNotSilent(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, standby := c.Hosts[0], c.Hosts[2]
+		wantTesters(t, c, 1, 2)
+		c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+		isUnknown := findsState(t, standby, availability.Unknown)
+		c.Within(8*time.Second, "unknown", isUnknown)
+		c.Holds(30*time.Second, "unknown", isUnknown)
+		wantWords(t, whyText(t, standby), "has been active on server-01", "!DOWN", "!next to take over")
+		c.Net.SetDelay(time.Millisecond, time.Millisecond)
+		c.Within(noticed, "up", findsState(t, standby, availability.Up))
+		return active
+	})
+}
+
 // TestSomeTestsTimeOut: a test that hangs counts, although later ones have succeeded before its timeout.
 func TestSomeTestsTimeOut(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
