@@ -115,7 +115,8 @@ type Summary struct {
 	// Unconfirmed reports that the server accepts no writes, or has confirmed no commit since its
 	// promotion. It stays on this host.
 	Unconfirmed bool `json:"-"`
-	// SilentSince is the last poll that the server of a primary has answered, if a later one has failed. After a timeout, it outlasts the next answer by up to a second.
+	// SilentSince is the last poll that the server of a primary has answered, if a later one has failed.
+	// After a timeout, it outlasts the next answer by up to a second.
 	SilentSince time.Time `json:"silent_since,omitzero"`
 	// ShutsDown has the words with which a primary that shuts down refuses new clients, since ShutsDownSince.
 	ShutsDown      string    `json:"shuts_down,omitempty"`

@@ -12,7 +12,7 @@ const (
 	longSilence = 5 * time.Second
 )
 
-// Silence is a time in which a poll has timed out. The zero value: there is none.
+// Silence is a time in which a poll has timed out. The zero value means no silence.
 type Silence struct {
 	// Since is the last answer before it, and TimedOut the end of that poll.
 	Since, TimedOut time.Time

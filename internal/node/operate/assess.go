@@ -104,12 +104,13 @@ func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts 
 			lateElsewhere = lateElsewhere || other.missed == 0 && expects && !hears
 		}
 		isUnheard := !c.Gossip.Hears(m.Owner) || time.Since(life.Last) > unheardAfter // takeover-after can be longer
-		beats := !life.Far && !life.Last.IsZero() && !isUnheard // it may be slow to reply, but no host replaces it
-		switch late := !life.Far && !life.Last.IsZero() && isUnheard || life.Far && lateElsewhere; {
+		sendsHeartbeats := !life.Far && !life.Last.IsZero()
+		isHeardHere := sendsHeartbeats && !isUnheard // its replies may be slow, but no host replaces it
+		switch late := sendsHeartbeats && isUnheard || life.Far && lateElsewhere; {
 		case m.Owner == c.View().Self():
 		case heard && m.Status == catalog.Dead:
 			contacts[m.Owner] = roster.Deaf
-		case !heard && m.Status == catalog.Alive && (a.isSilent() && !beats || a.missed > 0 && late):
+		case !heard && m.Status == catalog.Alive && (a.isSilent() && !isHeardHere || a.missed > 0 && late):
 			contacts[m.Owner] = roster.Silent
 		}
 	}

@@ -41,7 +41,7 @@ func (x *search) adviseMoves(services []Service) {
 	}
 }
 
-// onlyHarmedService returns the service of whose state a fault is a cause; "" if there is none, or several.
+// onlyHarmedService returns the service that a fault harms, or "" unless it harms exactly one.
 func (f *fault) onlyHarmedService() (name string) {
 	for _, e := range f.effects {
 		switch {
