@@ -153,7 +153,7 @@ var (
 	NoReport = Define[None](Row{
 		Code: "no-report", Kind: KindUnknown, Severity: Unknown, Spread: Shared,
 		Title: "problems of {host} are not known", Reason: "no report came in time",
-		Remedy: "Try again in a few seconds. If it lasts, look at the load of {host}, and whether its link is saturated.",
+		Remedy: "Try again in a few seconds. If it lasts, look for a high load there, or a saturated link.",
 	})
 	EarlierRelease = Define[None](Row{
 		Code: "earlier-release", Kind: KindUnknown, Severity: Unknown, Spread: Shared,
