@@ -142,7 +142,13 @@ func sendDamagedRecord(t *testing.T, c *servertest.Cluster) (from database.Sourc
 	if err != nil {
 		t.Fatal(err)
 	}
-	middle, err := primary.SQL("SELECT concat(file_name, ' ', file_offset) FROM pg_walfile_name_offset('" + end + "'::pg_lsn - 50000)")
+	// From version 17 on, the server sends what its WAL buffers still have from there.
+	primary.Must("SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'test', repeat('z', pg_size_bytes(current_setting('wal_buffers'))::int))::text")
+	endOffset, err := parseLSN(end)
+	if err != nil {
+		t.Fatal(err)
+	}
+	middle, err := primary.SQL("SELECT concat(file_name, ' ', file_offset) FROM pg_walfile_name_offset('" + lsn(endOffset-50000) + "')")
 	if _, err2 := fmt.Sscan(middle, &damage.segment, &damage.offset); err != nil || err2 != nil {
 		t.Fatal(errors.Join(err, err2))
 	}
