@@ -129,7 +129,9 @@ func (r reports) caseOf(subject availability.Subject) judge.Case {
 	}
 	for _, u := range r.history.Uptimes {
 		if u.Subject == subject {
-			c.Unknown = time.Duration(u.Unknown * float64(time.Second))
+			for _, gap := range u.Gaps {
+				c.Unknown = append(c.Unknown, judge.Span(gap))
+			}
 		}
 	}
 	for _, a := range r.answers {

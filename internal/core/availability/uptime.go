@@ -80,6 +80,26 @@ func UptimeOf(subject Subject, periods []Period, from, now time.Time) Uptime {
 	return u
 }
 
+// Gap is a time in which the state of a subject is unknown.
+type Gap struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Gaps returns what the periods of a subject leave out between two times. The periods are in order.
+func Gaps(periods []Period, from, now time.Time) (all []Gap) {
+	for _, p := range periods {
+		if p.From.After(from) {
+			all = append(all, Gap{From: from, To: p.From})
+		}
+		from = latest(from, cmp.Or(p.To, now))
+	}
+	if now.After(from) {
+		all = append(all, Gap{From: from, To: now})
+	}
+	return all
+}
+
 // Total returns how often anything had a state, and for how long. Periods that overlap count once,
 // and so do those of a listener that moves.
 func Total(periods []Period, state State, now time.Time) (times int, length time.Duration) {

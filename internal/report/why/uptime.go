@@ -15,6 +15,8 @@ import (
 type Uptime struct {
 	availability.Uptime
 	Label string `json:"label"`
+	// Gaps are the latest times in which its state is unknown, the oldest first.
+	Gaps []availability.Gap `json:"gaps,omitempty"`
 }
 
 // availability returns the state of a subject whose clients experience this.
@@ -85,8 +87,8 @@ func periodOf(subject availability.Subject, state availability.State, when span)
 	return p
 }
 
-// maxPeriods bounds those of a history.
-const maxPeriods = 10_000
+// maxPeriods bounds those of a history, and maxGaps those of one subject.
+const maxPeriods, maxGaps = 10_000, 20
 
 // measure adds to a history the periods and the uptime of each subject.
 func (t *timeline) measure(h *History, stories []*story) {
@@ -95,8 +97,12 @@ func (t *timeline) measure(h *History, stories []*story) {
 		if len(periods) == 0 {
 			return
 		}
-		uptime := availability.UptimeOf(subject, periods, h.Since, t.now)
-		h.Uptimes = append(h.Uptimes, Uptime{uptime, t.describe([]availability.Subject{subject})})
+		gaps := availability.Gaps(periods, h.Since, t.now)
+		h.Uptimes = append(h.Uptimes, Uptime{
+			Uptime: availability.UptimeOf(subject, periods, h.Since, t.now),
+			Label:  t.describe([]availability.Subject{subject}),
+			Gaps:   gaps[max(0, len(gaps)-maxGaps):],
+		})
 		h.Periods = append(h.Periods, selected(periods, func(p availability.Period) bool { return p.State != availability.Up })...)
 	}
 	h.Periods, h.Uptimes = []availability.Period{}, []Uptime{}

@@ -34,9 +34,8 @@ type Case struct {
 	Interval, Notice time.Duration
 	// Clients has the requests of each client, in their order.
 	Clients [][]Request
-	// Down and Degraded are from the history. Unknown is for how long it does not know the state.
-	Down, Degraded []Span
-	Unknown        time.Duration
+	// Down, Degraded and Unknown are from the history.
+	Down, Degraded, Unknown []Span
 	// Behind are the outages of the service to which a listener leads. They tell those of the listener, too.
 	Behind []Span
 	// Greens are the requests for the status that found all well.
@@ -208,14 +207,15 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 	if len(told) == 0 {
 		mistake = Denied
 	}
-	r.add(mistake, "%s served no client from %v; the history has down %v, degraded %v, unknown for %.1f s",
-		c.Subject, outage, c.Down, c.Degraded, c.Unknown.Seconds())
+	r.add(mistake, "%s served no client from %v; the history has down %v, degraded %v, unknown %v",
+		c.Subject, outage, c.Down, c.Degraded, c.Unknown)
 }
 
 // excuseUntold returns an excuse if blind spots cover what the history lacks of an outage.
 func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool) {
 	for _, b := range c.BlindSpots {
 		covered := spans{b.widened(c.tolerance())}
+		unknown := covered.within(c.Unknown...).total()
 		switch b.Excuse {
 		case Doubt:
 			covered = covered.within(spans(c.Degraded).widened(c.tolerance())...)
@@ -224,15 +224,15 @@ func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool
 				continue
 			}
 		case Paused:
-			if b.length() > shortest && c.Unknown < max(shortest, b.length()-moment) {
+			if b.length() > shortest && unknown < max(shortest, b.length()-moment) {
 				continue
 			}
 		case Frozen:
-			if c.Unknown < untold.within(b.Span).total()-c.tolerance() {
+			if unknown < untold.within(b.Span).total()-c.tolerance() {
 				continue
 			}
 		case NoDaemon:
-			if away := untold.within(b.Span).total(); away > unnoticedStandstill && c.Unknown < away-2*c.tolerance() {
+			if away := untold.within(b.Span).total(); away > unnoticedStandstill && unknown < away-2*c.tolerance() {
 				continue
 			}
 		}
