@@ -85,6 +85,13 @@ func New(send func(to netip.Addr, b []byte), serve func(ctx context.Context, fro
 
 // Do sends a request and returns its result. It waits until ctx is done.
 func (c *Calls) Do(ctx context.Context, to netip.Addr, body []byte) ([]byte, error) {
+	again := time.NewTicker(repeatAfter)
+	defer again.Stop()
+	return c.do(ctx, to, body, again.C)
+}
+
+// do sends a request, and repeats it at each tick of again, which can be nil.
+func (c *Calls) do(ctx context.Context, to netip.Addr, body []byte, again <-chan time.Time) ([]byte, error) {
 	number, w := rand.Uint64(), &waiting{to: to, complete: make(chan struct{})}
 	c.mu.Lock()
 	c.waiting[number] = w
@@ -94,8 +101,6 @@ func (c *Calls) Do(ctx context.Context, to netip.Addr, body []byte) ([]byte, err
 		defer c.mu.Unlock()
 		delete(c.waiting, number)
 	}()
-	again := time.NewTicker(repeatAfter)
-	defer again.Stop()
 	for {
 		c.mu.Lock()
 		b := binary.BigEndian.AppendUint64([]byte{kindRequest}, number)
@@ -109,7 +114,7 @@ func (c *Calls) Do(ctx context.Context, to netip.Addr, body []byte) ([]byte, err
 				return nil, fmt.Errorf("read the result of %v: %w", to, err)
 			}
 			return result, nil
-		case <-again.C:
+		case <-again:
 		case <-ctx.Done():
 			return nil, errors.New("no response")
 		}

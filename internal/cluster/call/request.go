@@ -127,6 +127,11 @@ func (r Request[Args, Reply]) Ask(ctx context.Context, p *Peers, to netip.Addr, 
 	return r.decode(m.openReply(keys, to, reply))
 }
 
+// AskOnce sends an unguarded request to another host, and does not repeat it. So a late reply was not lost.
+func (r Request[Args, Reply]) AskOnce(ctx context.Context, p *Peers, to netip.Addr, args Args) (Reply, error) {
+	return r.decode(p.do(ctx, to, r.message(args).encode(), nil))
+}
+
 // AskAll sends the request to several hosts at once. It returns the replies by host, when all have
 // come or ctx is done. A host that has not replied is missing. A host whose release serves no
 // requests is not asked, and has the zero Reply.

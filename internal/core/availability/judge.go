@@ -1,12 +1,10 @@
 package availability
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
 
-	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -20,10 +18,12 @@ type Sight struct {
 	ResolverOf map[netip.Addr][]string
 	// Problems have their hosts. One without a host is about all hosts of its alias.
 	Problems []problem.Problem
-	// Hosts are all members. They matter only if a host of a service is silent or deaf, or a host lacks a route.
+	// Hosts are all members. They matter only if a host of a service is silent or deaf, or the packets of a host do not arrive.
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
+	// Occupied has the services for whose virtual IPs a machine answers to a standby that would take over.
+	Occupied map[string]bool
 	// Outside reports that the own host takes no part in the cluster, so it does not know what the others serve.
 	Outside bool
 	// Silent has the last heartbeats of hosts that have just fallen silent.
@@ -50,8 +50,9 @@ type Standing struct {
 	Vacant bool
 	// Unfinished reports that only a host serves it which is still taking over.
 	Unfinished bool
-	// Unrouted reports that the state is unknown because a host that serves has no route to any other host. Causes has these problems.
-	Unrouted bool
+	// Unheard reports that the state is unknown because no other host hears the one that serves, although it may reach its clients.
+	// On that host, Causes has the problems of its paths. On the others, the service is Vacant.
+	Unheard bool
 	// Idle are the hosts of a name that serve nobody: DNS leads to them in vain, or it leaves them out as backups meanwhile.
 	Idle []netip.Addr
 }
@@ -59,7 +60,7 @@ type Standing struct {
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
 	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), blinding: map[netip.Addr][]problem.Problem{}}
-	j.failing, j.unrouted, j.deaf = map[check]bool{}, sight.unroutedHosts(), sight.deafHosts()
+	j.failing, j.unheard, j.deaf = map[check]bool{}, sight.unheardHosts(), sight.deafHosts()
 	for i, p := range sight.Problems {
 		if p.Code == problem.CheckFails.Code {
 			j.failing[check{p.Alias, p.Host}] = true
@@ -170,71 +171,13 @@ func (s Sight) isStandby(host netip.Addr, alias string) bool {
 	return !c.HasDuty()
 }
 
-// isIsolated reports whether the host that looks hears no other one, and is probably to blame: the
-// others are several, or it has a problem that explains their silence.
-func (s Sight) isIsolated() bool {
-	var own netip.Addr
-	silent := 0
-	for _, h := range s.Hosts {
-		switch {
-		case h.Own:
-			own = h.Address
-		case h.IsSilent():
-			silent++
-		case !h.IsGone():
-			return false
-		}
-	}
-	explains := func(p problem.Problem) bool { return p.Host == own && slices.Contains(p.Explains, problem.Alone.Code) }
-	return silent > 1 || slices.ContainsFunc(s.Problems, explains)
-}
-
-// unroutedHosts returns the hosts whose kernel has no route to any other host, with the indexes of these
-// problems. Nobody can test such a host, and it may lack the routes to its clients, too. A host that is off takes no route away.
-func (s Sight) unroutedHosts() map[netip.Addr][]int {
-	all := map[netip.Addr][]int{}
-	for i, p := range s.Problems {
-		if p.Code == problem.NoRoute.Code {
-			all[p.Host] = append(all[p.Host], i)
-		}
-	}
-	maps.DeleteFunc(all, func(host netip.Addr, lacking []int) bool {
-		return slices.ContainsFunc(s.Hosts, func(other roster.Host) bool {
-			leadsThere := func(i int) bool { return slices.Contains(s.Problems[i].Peers, other.Address) }
-			return other.Address != host && other.Status != catalog.Removed && !slices.ContainsFunc(lacking, leadsThere)
-		})
-	})
-	return all
-}
-
-// deafHosts returns the hosts that are heard, and that no request reaches, with the indexes of the problems that say so.
-// Nobody takes over from such a host or tests it. Its clients are lost, unless only gossip is blocked.
-// Two hosts have to agree, or the only other one: the fault of a single one can be its own.
-func (s Sight) deafHosts() map[netip.Addr][]int {
-	all := map[netip.Addr][]int{}
-	for i, p := range s.Problems {
-		for _, peer := range p.Peers {
-			if p.Code == problem.Deaf.Code && s.Untold[peer] {
-				all[peer] = append(all[peer], i)
-			}
-		}
-	}
-	maps.DeleteFunc(all, func(deaf netip.Addr, reports []int) bool {
-		isThird := func(h roster.Host) bool {
-			return h.IsAlive() && h.Address != deaf && h.Address != s.Problems[reports[0]].Host
-		}
-		return len(reports) == 1 && slices.ContainsFunc(s.Hosts, isThird)
-	})
-	return all
-}
-
 type judge struct {
 	Sight
 	harms    map[Subject][]int // indexes of Problems
 	isolated bool
 	blinding map[netip.Addr][]problem.Problem // by host; see blinds
 	failing  map[check]bool
-	unrouted map[netip.Addr][]int // see [Sight.unroutedHosts]
+	unheard  map[netip.Addr][]int // see [Sight.unheardHosts]
 	deaf     map[netip.Addr][]int // see [Sight.deafHosts]
 }
 
@@ -245,7 +188,7 @@ type check struct {
 }
 
 // service is down if each host that serves it serves nobody, or if there is no such host.
-// It is up only if one of them has told its problems, these agree with the table, and it has a route to another host.
+// It is up only if one of them has told its problems, these agree with the table, and its packets can reach another host.
 func (j judge) service(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	serving := s.Select(func(c roster.Candidate) bool { return c.Serves() && !s.IsSpare(c) })
@@ -267,13 +210,13 @@ func (j judge) service(s roster.Service) Standing {
 	}
 	hasTold := func(c roster.Candidate) bool {
 		isOutdated := c.Healthy && !c.Own && j.failing[check{s.Name, c.Address}] // its records come later than its problems
-		return !j.Untold[c.Address] && !isOutdated && j.unrouted[c.Address] == nil
+		return !j.Untold[c.Address] && !isOutdated && j.unheard[c.Address] == nil
 	}
 	if len(causes) == 0 && !slices.ContainsFunc(serving, hasTold) {
 		for _, c := range serving {
-			causes = append(causes, j.unrouted[c.Address]...)
+			causes = append(causes, j.unheard[c.Address]...)
 		}
-		return Standing{Subject: subject, State: Unknown, Causes: causes, Unrouted: len(causes) > 0}
+		return Standing{Subject: subject, State: Unknown, Causes: causes, Unheard: len(causes) > 0}
 	}
 	endsService := func(i int) bool { return j.isTotal(i) && !IsOfResolver(j.Problems[i]) } // a virtual IP can have other ports, too
 	servesSome := func(c roster.Candidate) bool {
@@ -309,7 +252,10 @@ func (j judge) vacant(s roster.Service) Standing {
 		standing.State = Unknown
 	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
-		if j.isolated {
+		if c.Role == roster.Active && c.Healthy && j.Occupied[s.Name] { // perhaps only its gossip or its daemon has failed
+			standing.Unheard = true
+		}
+		if j.isolated || standing.Unheard {
 			standing.State = Unknown
 		}
 		if since := j.Silent[c.Address]; c.Role == roster.Active && since.After(standing.Since) {

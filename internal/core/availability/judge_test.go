@@ -2,6 +2,7 @@ package availability
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,8 @@ func TestJudge(t *testing.T) {
 	noRoute := func(to netip.Addr) problem.Problem { return problem.NoRoute.With(problem.PathFault{Peer: to}).At(a) }
 	three, alone := []roster.Host{own, alive(b), alive(c)}, []roster.Host{own, dead(b), dead(c)}
 	cannotReach := problem.Deaf.With(problem.PathFault{Peer: a})
+	lostTo := func(to netip.Addr) problem.Problem { return problem.Deaf.With(problem.PathFault{Peer: to}).At(a) }
+	mute, occupied := []problem.Problem{lostTo(b), lostTo(c)}, map[string]bool{"web": true}
 	service := OfService("web")
 	for name, story := range map[string]struct {
 		sight   Sight
@@ -87,6 +90,12 @@ func TestJudge(t *testing.T) {
 		"a route to a dead host":       {Sight{Services: pair, Hosts: alone, Problems: []problem.Problem{noRoute(b)}}, service, Up},
 		"the others are off":           {Sight{Services: pair, Hosts: alone}, service, Up},
 
+		"no host hears it":            {Sight{Services: pair, Hosts: alone, Problems: mute}, service, Unknown},
+		"a host still replies":        {Sight{Services: pair, Hosts: three, Untold: map[netip.Addr]bool{b: true}, Problems: mute}, service, Up},
+		"one host is deaf, one off":   {Sight{Services: pair, Hosts: alone, Problems: mute[:1]}, service, Up},
+		"silent, and its VIP answers": {Sight{Services: orphan, Occupied: occupied}, service, Unknown},
+		"a stranger has the VIP":      {Sight{Services: web(as(own, roster.Standby), as(dead(b), roster.Standby)), Occupied: occupied}, service, Down},
+
 		"resolver at the VIP":       {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},
 		"no resolver at the VIP":    {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noDNS.At(a)}}, service, Degraded},
 		"rate limit at the VIP":     {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{limited.At(a)}}, service, Degraded},
@@ -120,6 +129,9 @@ func TestUptime(t *testing.T) {
 	}
 	if u := UptimeOf(web, periods, at(100), at(300)); u.Up != 60 || u.Down != 10 || u.Degraded != 30 || u.Unknown != 100 || *u.Percent != 90 {
 		t.Errorf("%+v, %v %%", u, *u.Percent)
+	}
+	if gaps, want := Gaps(periods[1:2], at(100), at(300)), []Gap{{at(100), at(160)}, {at(170), at(300)}}; !slices.Equal(gaps, want) {
+		t.Errorf("the gaps are %v, want %v", gaps, want)
 	}
 	if u := UptimeOf(web, nil, at(100), at(300)); u.Percent != nil || u.Unknown != 200 {
 		t.Errorf("without periods: %+v", u)

@@ -84,6 +84,9 @@ var (
 	DeadReplaced = Dead.If("a living host has its name", Row{
 		Title: "{host} at {address} is dead", Reason: nameTaken, Remedy: forgetReplaced,
 	})
+	DeadWithVIP = Dead.If("a machine answers for a virtual IP that it had", Row{
+		Title: "{host} does not respond", Reason: "a machine still answers for its virtual IP", Remedy: lookThere + forget,
+	})
 	DeadMachine = Define[Silence](Row{
 		Code: "dead-machine", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true, Alert: "MurakumoNodeLost",
 		Title: "{host} is dead", Reason: "no response to ARP either",

@@ -8,10 +8,10 @@ import (
 // This file has the rows about the network between hosts.
 
 // ofPaths are the problems of packets between two hosts.
-var ofPaths = []Code{Unheard.Code, Deaf.Code, Loss.Code, MTU.Code, NoTCP.Code}
+var ofPaths = []Code{Unheard.Code, Deaf.Code, SlowPath.Code, Loss.Code, MTU.Code, NoTCP.Code}
 
 // ofUDP follows from packets that do not arrive.
-var ofUDP = []Code{NoReport.Code, NoLease.Code, VIPOccupied.Code, Loss.Code, MTU.Code, NoTCP.Code}
+var ofUDP = []Code{NoReport.Code, NoLease.Code, VIPOccupied.Code, SlowPath.Code, Loss.Code, MTU.Code, NoTCP.Code}
 
 // OfBackends follows from a [LinkDown] of the host's own address. That of another interface does not explain it.
 var OfBackends = []Code{NoBackend.Code, OnlyBackups.Code, BackendOut.Code, BackendUnresolved.Code, NoNamesBelow.Code}
@@ -59,6 +59,11 @@ var (
 		Title: "packets between {host} and {peers} get lost", Reason: "{lost} of {sent} did not get through",
 		Remedy: "Look at the cable, the NIC and the switch port of {host}, then at the network between them.",
 	})
+	SlowPath = Define[PathDelay](Row{
+		Code: "slow-path", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "slow-path", Explains: []Code{NoReport.Code, MTU.Code, NoTCP.Code},
+		Title: "responses between {host} and {peers} come late", Reason: "one took {slowest}",
+		Remedy: "Look on {host} for a saturated link (tc -s qdisc) or CPU, then at the network between them.",
+	})
 	MTU = Define[PathFault](Row{
 		Code: "mtu", Kind: KindUnreachable, Severity: Warning, Spread: Path, Reverse: "mtu",
 		Title:  "large packets between {host} and {peers} get lost, small ones arrive",
@@ -92,6 +97,11 @@ type (
 	PathLoss struct {
 		Peer       netip.Addr
 		Lost, Sent int
+	}
+	// PathDelay has the longest time to a response of another host.
+	PathDelay struct {
+		Peer    netip.Addr
+		Slowest time.Duration
 	}
 	// Offset is how much the clock of another host differs.
 	Offset struct {

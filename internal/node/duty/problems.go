@@ -57,6 +57,17 @@ func (d *Duties) Problems() (all []problem.Problem) {
 	return all
 }
 
+// Occupied returns the aliases for whose virtual IPs another machine answers. It is a problem only after some seconds.
+func (d *Duties) Occupied() map[string]bool {
+	all := map[string]bool{}
+	for name, x := range d.single.List() {
+		if x.network().holder != "" {
+			all[name] = true
+		}
+	}
+	return all
+}
+
 // network is what the latest step of a duty knew of its virtual IPs: why clients do not reach them, or those of
 // one family, and which machine has them. To ask the kernel again would take a lock that a failover needs.
 type network struct{ link, family, holder string }

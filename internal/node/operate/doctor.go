@@ -236,10 +236,10 @@ func (c *Commands) retestPaths(ctx context.Context) {
 // disproves reports whether one test shows that a fault of a path is over. No single test does that for lost packets.
 func (c *Commands) disproves(ctx context.Context, p problem.Problem) bool {
 	switch p.Code {
-	case problem.Unheard.Code, problem.Deaf.Code, problem.NoRoute.Code:
-		return c.pinger(ctx, p.Peers[0])(1)
+	case problem.Unheard.Code, problem.Deaf.Code, problem.NoRoute.Code, problem.SlowPath.Code:
+		return c.ping(ctx, p.Peers[0], 1)
 	case problem.MTU.Code:
-		return c.pinger(ctx, p.Peers[0])(fullPacket)
+		return c.ping(ctx, p.Peers[0], fullPacket)
 	case problem.NoTCP.Code:
 		_, failure := machine.Connect(ctx, c.View().Self(), c.Gossip.At(p.Peers[0]))
 		return failure == ""
@@ -247,18 +247,22 @@ func (c *Commands) disproves(ctx context.Context, p problem.Problem) bool {
 	return false
 }
 
-func (c *Commands) pinger(ctx context.Context, to netip.Addr) pinger {
-	return func(size int) bool {
-		ctx, cancel := context.WithTimeout(ctx, pingTimeout)
-		defer cancel()
-		_, err := pingRequest.Ask(ctx, c.Peers, to, strings.Repeat(".", size))
+// ping reports whether a host responds in time to a request of a size.
+func (c *Commands) ping(ctx context.Context, host netip.Addr, size int) bool {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	return c.echoTo(host)(ctx, size)
+}
+
+func (c *Commands) echoTo(host netip.Addr) echo {
+	return func(ctx context.Context, size int) bool {
+		_, err := pingRequest.AskOnce(ctx, c.Peers, host, strings.Repeat(".", size))
 		return err == nil
 	}
 }
 
 func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
-	ping := c.pinger(ctx, to)
-	l := ping.measure()
+	l := c.echoTo(to).measure(ctx)
 	l.To = to
 	responded := false
 	if l.Received > 0 {
@@ -272,11 +276,11 @@ func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
 	}
 	if !c.Simulated {
 		l.NoRoute, l.TCP = machine.Connect(ctx, c.View().Self(), c.Gossip.At(to))
-		if l.NoRoute == "" && l.Received == 0 { // an overlap does no harm while responses come
+		if l.NoRoute == "" && l.Received+l.Late == 0 { // an overlap does no harm while responses come
 			l.NoRoute = c.overlap(to)
 		}
 	}
-	if l.TCP != "" && l.Received > 0 && !(responded && ping(1)) { // its daemon may have been away
+	if l.TCP != "" && l.Received > 0 && !(responded && c.ping(ctx, to, 1)) { // its daemon may have been away
 		l.TCP = ""
 	}
 	return l

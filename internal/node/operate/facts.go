@@ -3,6 +3,7 @@ package operate
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -94,6 +95,8 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	statics := c.checkedStatics()
 	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
 	r.ResolverOf = c.dnsAliases()
+	occupied := slices.Sorted(maps.Keys(c.Duties.Occupied()))
+	r.Occupied = occupied[:min(len(occupied), maxHarms)]
 	r.Checked, r.Unchecked = byCheck(cfg)
 	lasting := c.stillLasting()
 	if isListenerHarmed {

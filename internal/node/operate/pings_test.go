@@ -1,7 +1,9 @@
 package operate
 
 import (
+	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +23,10 @@ func measured(arrives func(n, size int, at time.Duration) bool) string {
 		time.Sleep(pingTimeout)
 		return false
 	}).measure()
+	return codesOf(link)
+}
+
+func codesOf(link doctor.Link) string {
 	var codes []string
 	for _, p := range (doctor.Report{Links: []doctor.Link{link}}).Measured(0, "") {
 		codes = append(codes, string(p.Code))
@@ -58,4 +64,40 @@ func TestFaultsOfALink(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestLateIsNotLost(t *testing.T) {
+	const quick, slow, never = time.Millisecond, 500 * time.Millisecond, time.Hour
+	for name, c := range map[string]struct {
+		small []time.Duration // the times to their responses, in turn
+		large time.Duration
+		want  string
+	}{
+		"all are late":        {[]time.Duration{slow}, slow, "[slow-path]"},
+		"all are very late":   {[]time.Duration{2 * time.Second}, never, "[slow-path]"},
+		"half are late":       {[]time.Duration{quick, slow}, quick, "[slow-path]"},
+		"large ones are late": {[]time.Duration{quick}, slow, "[]"},
+		"large ones are lost": {[]time.Duration{quick}, never, "[mtu]"},
+		"more lost than late": {[]time.Duration{quick, never, quick, never, slow}, quick, "[packet-loss]"},
+		"all are lost":        {[]time.Duration{never}, never, "[one-way]"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var sent atomic.Int64
+			link := echo(func(ctx context.Context, size int) bool {
+				delay := c.large
+				if size != fullPacket {
+					delay = c.small[int(sent.Add(1))%len(c.small)]
+				}
+				select {
+				case <-time.After(delay):
+					return true
+				case <-ctx.Done():
+					return false
+				}
+			}).measure(t.Context())
+			if got := codesOf(link); got != c.want {
+				t.Errorf("%s: %s, want %s: %+v", name, got, c.want, link)
+			}
+		})
+	}
 }

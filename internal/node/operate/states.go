@@ -123,10 +123,13 @@ func (c *Commands) needsLook(own []problem.Problem) bool {
 	if before := c.statics.Load(); before != nil && !slices.Equal(*before, c.checkedStatics()) {
 		return true
 	}
-	return !wasAllUp || c.raised.MayHarm(closelyWatched) || slices.ContainsFunc(own, harmsClients) || slices.ContainsFunc(own, lacksRoute)
+	return !wasAllUp || c.raised.MayHarm(closelyWatched) || slices.ContainsFunc(own, harmsClients) || slices.ContainsFunc(own, isOutbound)
 }
 
-func lacksRoute(p problem.Problem) bool { return p.Code == problem.NoRoute.Code }
+// isOutbound reports whether a problem says that packets of its host do not reach another one.
+func isOutbound(p problem.Problem) bool {
+	return p.Code == problem.NoRoute.Code || p.Code == problem.Deaf.Code
+}
 
 func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless }
 
@@ -140,13 +143,14 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	statics := c.checkedStatics()
 	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics), Silent: map[netip.Addr]time.Time{}}
 	sight.ResolverOf = map[netip.Addr][]string{self: c.dnsAliases()}
+	sight.Occupied = c.Duties.Occupied()
 	for _, p := range c.ownProblems() {
 		if !p.Host.IsValid() || p.Host == self {
 			sight.Problems = append(sight.Problems, p.At(self))
 		}
 	}
 	hasSilentHost := func(s roster.Service) bool { return slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent) }
-	if slices.ContainsFunc(sight.Services, hasSilentHost) || slices.ContainsFunc(sight.Problems, lacksRoute) {
+	if slices.ContainsFunc(sight.Services, hasSilentHost) || slices.ContainsFunc(sight.Problems, isOutbound) {
 		sight.Hosts = roster.Hosts(c.View(), nil)
 	}
 	for _, h := range sight.Hosts {

@@ -116,9 +116,9 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	for _, of := range a.Services {
 		service := ServiceStatus{Name: of.Name, Level: a.ServiceLevel(of), Addresses: of.Addresses(), Active: []string{}, Hosts: []Part{}}
 		service.State, service.Availability = serviceState(of, service.Level), of.State
-		service.Isolated = of.Vacant && of.State == availability.Unknown
+		service.Isolated = of.Vacant && of.State == availability.Unknown && !of.Unheard
 		service.Failover = of.IfActiveDies()
-		if next, found := of.Standby(); found && of.HasDuty() && !of.Unrouted {
+		if next, found := of.Standby(); found && of.HasDuty() && !of.Unheard {
 			service.Next = next.Label()
 		}
 		for _, c := range of.Candidates {
@@ -162,10 +162,10 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 
 func serviceState(s doctor.Service, level doctor.Level) string {
 	switch {
+	case s.Unheard:
+		return availability.Unknown.String()
 	case s.State == availability.Down, s.Vacant:
 		return availability.Down.String()
-	case s.Unrouted:
-		return availability.Unknown.String()
 	case s.Exposed:
 		return "no standby"
 	}

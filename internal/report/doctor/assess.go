@@ -88,6 +88,7 @@ func Assess(c Cluster) Assessment {
 		}
 	}
 	x.noteDrains()
+	x.noteOccupied()
 	for _, h := range c.Hosts {
 		a.Hosts = append(a.Hosts, h.Host)
 	}
@@ -139,6 +140,7 @@ type search struct {
 	hosts     map[netip.Addr]*Host
 	own       *Host
 	found     []*fault
+	occupied  map[string]bool // see [availability.Sight]
 	quorum    roster.Quorum
 	standings map[availability.Subject]availability.Standing
 }

@@ -107,6 +107,8 @@ func (d Diagnosis) matrix() string {
 			for _, l := range from.Links {
 				if l.To == to.Address && l.Received > 0 {
 					cell = seconds(l.Seconds).Round(10 * time.Microsecond).String()
+				} else if l.To == to.Address && l.Late > 0 {
+					cell = "late"
 				}
 			}
 			if from.Address == to.Address {

@@ -28,6 +28,8 @@ type Facts struct {
 	HeldBack []string `json:"held_back,omitempty"`
 	// Preempting are the aliases that have preempt there, which would undo a move.
 	Preempting []string `json:"preempting,omitempty"`
+	// Occupied are the aliases that the host would take over, if no other machine answered for their virtual IPs.
+	Occupied []string `json:"occupied,omitempty"`
 	// Lost are the duties that left this host in the last quarter of an hour because something failed.
 	Lost []Loss `json:"lost,omitempty"`
 	// Voters are the hosts that store the leases of exclusive aliases.

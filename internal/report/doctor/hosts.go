@@ -55,7 +55,7 @@ func (x *search) missingHosts() {
 		return
 	}
 	for _, h := range silent {
-		row := h.silenceRow()
+		row := x.silenceRow(h)
 		together := func(o *Host) bool {
 			return o != h && o.Status == catalog.Dead && o.Since.Sub(h.Since).Abs() < atOnce
 		}
@@ -67,7 +67,7 @@ func (x *search) missingHosts() {
 }
 
 // silenceRow returns what is known about a silent host.
-func (h *Host) silenceRow() problem.Typed[problem.Silence] {
+func (x *search) silenceRow(h *Host) problem.Typed[problem.Silence] {
 	switch {
 	case h.Status != catalog.Dead:
 		return problem.Silent
@@ -77,8 +77,31 @@ func (h *Host) silenceRow() problem.Typed[problem.Silence] {
 		return problem.DeadMachine
 	case h.Machine == Refuses:
 		return problem.DeadDaemon
+	case x.mayHoldVIP(h):
+		return problem.DeadWithVIP
 	}
 	return problem.Dead
+}
+
+// mayHoldVIP reports whether a machine answers for a virtual IP of a service that a host has had last.
+func (x *search) mayHoldVIP(h *Host) bool {
+	return slices.ContainsFunc(x.Services, func(s roster.Service) bool {
+		if !x.occupied[s.Name] {
+			return false
+		}
+		c, _ := s.Candidate(h.Address)
+		return c.Role == roster.Active
+	})
+}
+
+// noteOccupied collects [Facts.Occupied] of all hosts.
+func (x *search) noteOccupied() {
+	x.occupied = map[string]bool{}
+	for _, h := range x.telling() {
+		for _, alias := range h.Facts.Occupied {
+			x.occupied[alias] = true
+		}
+	}
 }
 
 // LastResponse returns that of a dead host, or zero if it is not known. The table only has the time

@@ -29,6 +29,9 @@ type Link struct {
 	Sent     int     `json:"sent"`
 	Received int     `json:"received"`
 	Seconds  float64 `json:"seconds"`
+	// Late counts the responses that came too late for Received. Slowest is the longest time to one, in seconds.
+	Late    int     `json:"late,omitempty"`
+	Slowest float64 `json:"slowest,omitempty"`
 	// Large reports whether a request of almost 1,500 bytes had a response.
 	Large bool `json:"large"`
 	// TCP is why no connection could be opened; "" if one was.
@@ -45,6 +48,16 @@ const (
 	maxLoss   = 0.1
 )
 
+// missed returns how many requests had no response in time.
+func (l Link) missed() int { return l.Sent - l.Received }
+
+func (l Link) missesMany() bool { return float64(l.missed()) > maxLoss*float64(l.Sent) }
+
+// isSlow reports whether the missed responses were late rather than lost. The last ones were still on their way.
+func (l Link) isSlow() bool {
+	return l.missesMany() && l.Late > 0 && (l.Received == 0 || 2*l.Late >= l.missed())
+}
+
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 // Measured returns the problems that the measurements show. port is that of gossip, and directory
@@ -59,15 +72,17 @@ func (r Report) Measured(port uint16, directory string) (all []problem.Problem) 
 		path := func(detail string) problem.PathFault {
 			return problem.PathFault{Peer: l.To, Port: port, Detail: detail}
 		}
-		switch lost := l.Sent - l.Received; {
+		switch {
 		case l.NoRoute != "":
 			add(true, problem.NoRoute.With(path(l.NoRoute)))
+		case l.isSlow():
+			add(true, problem.SlowPath.With(problem.PathDelay{Peer: l.To, Slowest: seconds(l.Slowest)}))
 		case l.Received == 0 && slices.Contains(r.Heard, l.To):
 			add(true, problem.Deaf.With(path("")))
 		case l.Received == 0:
 			add(true, problem.Unheard.With(path("")))
 		default:
-			add(float64(lost) > maxLoss*float64(l.Sent), problem.Loss.With(problem.PathLoss{Peer: l.To, Lost: lost, Sent: l.Sent}))
+			add(l.missesMany(), problem.Loss.With(problem.PathLoss{Peer: l.To, Lost: l.missed() - l.Late, Sent: l.Sent}))
 			add(!l.Large, problem.MTU.With(path("")))
 			add(l.TCP != "", problem.NoTCP.With(path(l.TCP)))
 		}

@@ -36,6 +36,7 @@ function table(hosts) {
 
 // measured returns the kind and the words for what a test found on a link.
 function measured(link) {
+  if (link.late && link.received < link.sent) return ['doubtful', `${link.sent - link.received} of ${link.sent} late or lost`];
   if (link.received === 0) return ['failed', link.no_route ? 'no route' : 'no reply'];
   const fault = link.received < link.sent ? `${link.sent - link.received} of ${link.sent} lost` : !link.large ? 'MTU' : link.tcp && 'no TCP';
   return fault ? ['doubtful', fault] : ['heard', `${(link.seconds * 1000).toFixed(link.seconds < 0.01 ? 2 : 0)} ms`];

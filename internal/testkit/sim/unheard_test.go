@@ -1,0 +1,69 @@
+package sim_test
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, the other hosts do not hear the active one, or hear it late, and none takes over.
+
+// TestBlockedGossipIsNoOutage: the active host keeps its virtual IP and its clients. No report calls the service down.
+func TestBlockedGossipIsNoOutage(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, last, begin := c.Hosts[0], c.Hosts[2], time.Now()
+		heal := c.Net.Block(func(from, to netip.Addr) bool { return from == active.Addr || to == active.Addr })
+		isUnknown := findsState(t, last, availability.Unknown)
+		c.Holds(30*time.Second, "unknown", isUnknown)
+		wantWords(t, whyText(t, last), "server-01 does not respond: a machine still answers for its virtual IP", "!DOWN", "!is dead")
+		heal()
+		c.Within(noticed, "up", findsState(t, last, availability.Up))
+		time.Sleep(20 * time.Second)
+		wantWords(t, historyOn(t, last, sim.Service, begin).Text(), "perhaps an outage", "!was down")
+		return active
+	})
+}
+
+// TestMuteActiveHost: nothing leaves the active host during a freeze. It learns that from the heartbeats of the others.
+func TestMuteActiveHost(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		order(t, active, control.Order{Action: "freeze", Alias: sim.Service})
+		time.Sleep(time.Minute)
+		heal, cut := c.Net.Cut(sim.Mute(active.Addr)), time.Now()
+		isUnknown := findsState(t, active, availability.Unknown)
+		c.Within(noticed, "unknown", isUnknown)
+		c.Holds(30*time.Second, "unknown", isUnknown)
+		heal()
+		healed := time.Now()
+		c.Within(noticed, "up", findsState(t, active, availability.Up))
+		time.Sleep(20 * time.Second)
+		gaps := historyOn(t, active, sim.Service, cut.Add(-10*time.Second)).Uptimes[0].Gaps
+		if len(gaps) != 1 || gaps[0].From.Sub(cut).Abs() > time.Second || gaps[0].To.Sub(healed).Abs() > 2*time.Second {
+			t.Errorf("cut from %v to %v, and unknown in %v", cut, healed, gaps)
+		}
+		order(t, active, control.Order{Action: "unfreeze", Alias: sim.Service})
+		return active
+	})
+}
+
+// TestDoctorOnSlowNetwork: all packets arrive, so the advice is not about firewalls.
+func TestDoctorOnSlowNetwork(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+		d, err := c.Hosts[2].Core().Doctor(t.Context())
+		if err != nil || len(d.Findings) == 0 {
+			t.Fatalf("%v: %+v", err, d)
+		}
+		for _, f := range d.Findings {
+			wantWords(t, f.Text+". "+f.Remedy, "come late: one took 0.6 s", "!firewall")
+		}
+		c.Net.SetDelay(time.Millisecond, time.Millisecond)
+		c.Within(8*time.Second, "no problem", hasState(t, c.Hosts[2], availability.Up))
+		return c.Hosts[0]
+	})
+}
