@@ -231,7 +231,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	duties.Apply(cfg)
 	c.Commands = &operate.Commands{Options: operate.Options{
 		Log: c.log, View: c.View, Config: c.config, State: c.state, Journal: c.journal, Records: c.records, Gossip: members, Peers: peers,
-		Health: checks, Duties: duties, Leases: leases, VIPs: vips, Excluded: c.excluded, Look: look,
+		Health: checks, Duties: duties, Leases: leases, VIPs: vips, Excluded: c.excluded, Look: look, Missed: wake.New(),
 		Version: func() string { return c.version }, Parts: c.partProblems, TestDNS: c.testDNS, Changed: wake.New(), Simulated: env.Transport != nil,
 		GoneStatics: func() []problem.Problem { return c.statics.Gone(c.Commands.HasRecordFor) },
 	}}
@@ -290,6 +290,7 @@ func (c *Core) allParts() []part {
 		{in: serves, run: c.journal.Run, problems: c.journal.Problems},
 		{in: serves, run: c.followMembers},
 		{in: serves, run: c.WatchProblems},
+		{in: serves, run: c.AskLateHosts},
 		{in: looks, run: c.WatchStates, reload: always(func(*config.Config) { c.Look.Set() })},
 		{in: looks, run: c.WatchLinks},
 		{in: looks, run: c.FollowChecks},

@@ -151,7 +151,7 @@ type hostFacts struct {
 }
 
 func (a hostFacts) isSilent() bool {
-	return a.missed >= silentRequests && a.asked.Sub(a.missedSince) >= silentAfter
+	return a.missed >= silentRequests && a.asked.Sub(a.missedSince) >= silentAfter && a.asked.Sub(a.received) >= silentAfter
 }
 
 // factsOf returns the facts in a report that a host has just sent.
@@ -248,7 +248,7 @@ func (x *factsCache) askAll(ctx context.Context, c *Commands) {
 	x.at, x.last = time.Now(), next
 }
 
-// askFacts asks a host for its facts. Without a reply, it returns the earlier facts, and counts the miss.
+// askFacts asks a host for its facts. Without a reply, it returns the latest ones that came, and counts the miss.
 func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before hostFacts) hostFacts {
 	asked := time.Now()
 	facts, _, err := duty.FactsRequest.Reach(ctx, c.Peers, host, call.Nothing{})
@@ -260,6 +260,10 @@ func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before host
 		next.missed = before.missed + 1
 		next.missedSince = before.missedSince
 	}
+	if late := c.late.noteMiss(host); late.received.After(next.received) {
+		next.facts, next.received = late.facts, late.received
+	}
+	c.Missed.Set()
 	return next
 }
 

@@ -46,6 +46,8 @@ type Options struct {
 	Excluded wake.Signal
 	// Changed is set when there is another configuration, or a measurement finds a broken hook.
 	Changed wake.Signal
+	// Missed is set when another host has not sent its facts in time.
+	Missed wake.Signal
 	// Look is set when the state of a service, a listener or the resolver of this host may have changed.
 	Look    wake.Signal
 	Version func() string
@@ -70,6 +72,7 @@ type Commands struct {
 	Options
 	nonces   nonces
 	others   factsCache
+	late     lateFacts
 	journals journals
 	noted    noted
 	writes   machine.Writes

@@ -50,17 +50,36 @@ func TestSlowTesters(t *testing.T) {
 	})
 }
 
+// TestOutageBehindSlowLink: the active host replies too late for a look. Its facts are there for the next one, as for a scrape.
+func TestOutageBehindSlowLink(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, standby := c.Hosts[0], c.Hosts[2]
+		wantTesters(t, c, 1, 2)
+		c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+		isUp, isDown := findsState(t, standby, availability.Up), findsState(t, standby, availability.Down)
+		c.Within(3*time.Second, "up", isUp)
+		c.Holds(20*time.Second, "up", isUp)
+		blockAt(c, active, sim.Stalled)
+		time.Sleep(time.Minute)
+		c.Holds(20*time.Second, "down", isDown)
+		c.World.SetWays(nil)
+		c.Net.SetDelay(time.Millisecond, time.Millisecond)
+		c.Within(noticed, "up", isUp)
+		return active
+	})
+}
+
 // TestSlowHostIsNotSilent: its replies come too late, as behind a saturated link, and its heartbeats arrive.
 // No host takes over, and none knows what its clients get.
 func TestSlowHostIsNotSilent(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active, standby := c.Hosts[0], c.Hosts[2]
 		wantTesters(t, c, 1, 2)
-		c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+		c.Net.SetDelay(1050*time.Millisecond, 1050*time.Millisecond)
 		isUnknown := findsState(t, standby, availability.Unknown)
 		c.Within(8*time.Second, "unknown", isUnknown)
 		c.Holds(30*time.Second, "unknown", isUnknown)
-		wantWords(t, whyText(t, standby), "has been active on server-01", "!DOWN", "!next to take over")
+		wantWords(t, whyText(t, standby), "is active on server-01", "!DOWN", "!next to take over")
 		c.Net.SetDelay(time.Millisecond, time.Millisecond)
 		c.Within(noticed, "up", findsState(t, standby, availability.Up))
 		return active
