@@ -58,9 +58,8 @@ func (n *Node) listeners() (all []doctor.Listener) {
 	for _, s := range stats[:min(len(stats), doctor.MaxListeners)] {
 		p := proxyOf(s)
 		l := doctor.Listener{Name: p.Name, Network: p.Network, Listen: p.Listen, To: p.To, Error: p.Error, Open: p.Open}
-		if aliases := testedBy[p.Name]; p.Listen.Addr().IsUnspecified() {
-			l.TestedBy = aliases[:min(len(aliases), max(1, maxToldAliases/len(stats)))]
-		}
+		aliases := testedBy[p.Name]
+		l.TestedBy = aliases[:min(len(aliases), max(1, maxToldAliases/len(stats)))]
 		if l.Omitted = max(0, len(s.Backends)-max(1, maxToldBackends/len(stats))); l.Omitted > 0 {
 			up := slices.DeleteFunc(slices.Clone(s.Backends), func(b proxy.BackendStats) bool { return !isUp(b) })
 			s.Backends = append(slices.DeleteFunc(s.Backends, isUp), up...)

@@ -89,10 +89,42 @@ func TestClientCheckOfServerOnLoopback(t *testing.T) {
 	all[0].says(t, "nothing listens at "+net.JoinHostPort(vip, vipPort)+", but a program listens at 127.0.0.1:"+vipPort, "why", "web")
 }
 
+// TestClientCheckOfListener: a listener cannot see a firewall before it. Its reports have what the standbys find.
+func TestClientCheckOfListener(t *testing.T) {
+	parallel(t)
+	for _, address := range []string{"0.0.0.0", vip} {
+		t.Run(address, func(t *testing.T) {
+			l, all := clientCheckLabAt(t, "9000", fmt.Sprintf("proxy:\n  front: {listen: '%s:9000', backends: ['127.0.0.1:%s']}\n", address, vipPort))
+			run(t, "ip", "netns", "exec", all[0].ns, "nft", "table ip wall { chain input { type filter hook input priority 0; tcp dport 9000 drop; }; }")
+			if host := ask(t.Context(), l.bridge, net.JoinHostPort(vip, "9000")); host != "" {
+				t.Fatalf("%s serves a client through the firewall", host)
+			}
+			all[1].says(t, "the client-check of web fails at server-01", "why", "front")
+			all[1].says(t, "Clients of web use this listener, and may have failed", "why", "front", "--since", "1h")
+		})
+	}
+}
+
+// TestBlockedGossip: a firewall on the active host drops only gossip. Clients are served, and no host says otherwise.
+func TestBlockedGossip(t *testing.T) {
+	parallel(t)
+	l, all := clientCheckLab(t)
+	run(t, "ip", "netns", "exec", all[0].ns, "nft", "table ip wall { chain output { type filter hook output priority 0; th sport 10870 drop; th dport 10870 drop; }; }")
+	for _, h := range all {
+		h.says(t, "the state of web is unknown", "status")
+	}
+	newClient(t, l.bridge).wantAnswer(t, "gossip is blocked", all[0], time.Second)
+}
+
 // clientCheckLab returns three hosts whose client check has succeeded. The first one is active.
 func clientCheckLab(t *testing.T) (*lab, []*host) {
-	const check = "http_get '/', port=" + vipPort
-	l, all := vipLab(t, 3, "web", "check: "+check+"\n    client-check: "+check, "")
+	return clientCheckLabAt(t, vipPort, "")
+}
+
+// clientCheckLabAt is clientCheckLab with the port of the client check, and with more lines for the files.
+func clientCheckLabAt(t *testing.T, port, more string) (*lab, []*host) {
+	const check = "http_get '/', port="
+	l, all := vipLab(t, 3, "web", "check: "+check+vipPort+"\n    client-check: "+check+port, more)
 	for _, h := range all {
 		h.startWeb(t)
 	}

@@ -23,8 +23,7 @@ type Listener struct {
 	To      string         `json:"to,omitempty"`    // the alias and port of the backends
 	Error   string         `json:"error,omitempty"` // why it does not listen
 	Open    int64          `json:"open,omitempty"`
-	// TestedBy has the aliases whose client checks test only this listener, if it is at all addresses. At a
-	// virtual IP, its problems have the alias.
+	// TestedBy has the aliases whose client checks test only this listener.
 	TestedBy []string `json:"tested_by,omitempty"`
 	// Backends lacks the Omitted ones, for which the facts had no room.
 	Backends []Backend `json:"backends,omitempty"`
@@ -60,6 +59,15 @@ func (f Facts) aliasesTesting(listener string) []string {
 		return f.Listeners[i].TestedBy
 	}
 	return nil
+}
+
+// AliasesTesting returns [Listener.TestedBy] of the listeners with a name on all hosts, sorted.
+func (a Assessment) AliasesTesting(listener string) (all []string) {
+	for _, h := range a.members {
+		all = append(all, h.Facts.aliasesTesting(listener)...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // lackingListeners adds the hosts of a service that lack a listener which another one has at its virtual IP.

@@ -27,6 +27,8 @@ type History struct {
 	Periods []availability.Period `json:"periods"`
 	// Uptimes are those of the subjects of which something is known.
 	Uptimes []Uptime `json:"uptimes"`
+	// Related are the services that clients use through a listener, and whose own histories have faults.
+	Related []string `json:"related,omitempty"`
 	// Until is when the history was made.
 	Until time.Time `json:"until,omitzero"`
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/lib/shell"
 )
 
 // This file writes a history for people.
@@ -25,7 +26,7 @@ func (h History) Text() string {
 func (h History) Short() string {
 	var b strings.Builder
 	b.WriteString(h.heading())
-	outages := selected(h.Incidents, func(i Incident) bool { return i.Out+i.Degraded+i.Halted > 0 || i.Unsure || i.Removed })
+	outages := selected(h.Incidents, func(i Incident) bool { return i.mayHaveHarmed() })
 	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
 	switch others := len(h.Incidents) - len(outages); {
 	case others > 0 && len(h.Missing) > 0: // as in sum
@@ -34,6 +35,11 @@ func (h History) Short() string {
 		fmt.Fprintf(&b, "  and %s without an outage\n", count(others, "incident"))
 	}
 	return b.String()
+}
+
+// mayHaveHarmed reports whether clients may have noticed the incident.
+func (i *Incident) mayHaveHarmed() bool {
+	return i.Out+i.Degraded+i.Halted > 0 || i.Unsure || i.Removed
 }
 
 // periods returns those of the history. Of an earlier release, they are its outages.
@@ -87,6 +93,8 @@ func (h History) sum() string {
 	switch {
 	case parts != nil:
 		return strings.Join(parts, "; ")
+	case h.Related != nil:
+		return "perhaps an outage: see below"
 	case len(h.Missing) > 0: // only its own host records what the clients of a subject got
 		return "no outage is known"
 	case len(h.Incidents) > 0:
@@ -101,6 +109,9 @@ func (h History) heading() string {
 	date := func(t time.Time) string { return t.Local().Format("2006-01-02 15:04 MST") }
 	fmt.Fprintf(&b, "%s since %s: %s.\n", cmp.Or(h.Alias, h.Name, "All services"), date(h.Since), h.sum())
 	b.WriteString(h.uptimeLine())
+	for _, alias := range h.Related {
+		fmt.Fprintf(&b, "Clients of %s use this listener, and may have failed: mrkmctl why %s --since %s\n", alias, shell.Word(alias), shell.Word(h.Since.Local().Format("2006-01-02 15:04")))
+	}
 	if !h.Begins.IsZero() {
 		fmt.Fprintf(&b, "Not everything is known of the time before %s.\n", date(h.Begins))
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
@@ -23,6 +24,8 @@ type Subject struct {
 	Name string
 	Host netip.Addr // of a host
 	Note string     // a sentence that leads from what was typed to the subject
+	// TestedBy has the services whose client checks test only this listener. What they find is about its clients, too.
+	TestedBy []string
 }
 
 // Kind is the kind of a subject.
@@ -50,7 +53,7 @@ func Overview(s Subject, a doctor.Assessment, h History, now time.Time) Answer {
 	case OfHost:
 		answer.Summary, isAbout = aboutHost(s, a, now), func(f doctor.Finding) bool { return f.IsOn(s.Host) || f.Alias == s.Name }
 	case OfListener:
-		answer.Summary, isAbout = aboutListener(s.Name, a), func(f doctor.Finding) bool { return f.IsOfListener(s.Name) }
+		answer.Summary, isAbout = aboutListener(s.Name, a), s.hasListenerFinding
 	}
 	answer.News, answer.Findings = s.news(a), a.Select(isAbout)
 	answer.Problems = toDo(answer.Findings)
@@ -59,6 +62,12 @@ func Overview(s Subject, a doctor.Assessment, h History, now time.Time) Answer {
 		answer.Incidents = append(answer.Incidents, in.abridged())
 	}
 	return answer
+}
+
+// hasListenerFinding reports whether a finding is about a listener, or about a client check that fails there.
+func (s Subject) hasListenerFinding(f doctor.Finding) bool {
+	isOfCheck := slices.Contains(problem.OfClientChecks, f.Code) || f.Code == problem.FailsAtTimes.Code
+	return f.IsOfListener(s.Name) || isOfCheck && slices.Contains(s.TestedBy, f.Alias)
 }
 
 // news returns the verdict about a subject that is not an alias, if clients notice a fault; else nil.
@@ -91,6 +100,9 @@ func (h History) About(s Subject) History {
 		return h
 	}
 	h.Name = s.Name
+	h.Related = selected(s.TestedBy, func(alias string) bool {
+		return slices.ContainsFunc(h.Incidents, func(in Incident) bool { return in.mayHaveHarmed() && slices.Contains(in.Aliases, alias) })
+	})
 	h.Incidents = slices.DeleteFunc(slices.Clone(h.Incidents), func(in Incident) bool {
 		if slices.ContainsFunc(in.Subjects, s.includes) {
 			return false
@@ -167,7 +179,13 @@ func aboutHost(s Subject, a doctor.Assessment, now time.Time) []string {
 
 // FindListener returns the listener of any host that has a name, or an address, and whether there
 // is one. The address is that at which it listens, or that of a backend, whose port may be 0.
-func FindListener(a doctor.Assessment, name string, at netip.AddrPort) (found Subject, ok bool) {
+func FindListener(a doctor.Assessment, name string, at netip.AddrPort) (Subject, bool) {
+	s, found := matchListener(a, name, at)
+	s.TestedBy = a.AliasesTesting(s.Name)
+	return s, found
+}
+
+func matchListener(a doctor.Assessment, name string, at netip.AddrPort) (found Subject, ok bool) {
 	for _, h := range a.Hosts {
 		for _, l := range a.Member(h.Address).Facts.Listeners {
 			s := Subject{Kind: OfListener, Name: l.Name}

@@ -21,6 +21,11 @@ func (p *Pool) NoteCheck(b *Backend, began time.Time, err error) {
 	} else if err == nil {
 		b.passedAt = began
 	}
+	if failed && !hasOtherRole(err) {
+		b.glitches.note(err)
+	} else { // it works, although it may be full, or be a replica
+		b.glitches.note(nil)
+	}
 	b.suspect = failed
 	b.forgetIfRecovered()
 }

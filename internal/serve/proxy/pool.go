@@ -72,6 +72,7 @@ type Backend struct {
 	suspect      bool      // its latest check has failed
 	passedAt     time.Time // see [State]
 	failingSince time.Time // see [State]
+	glitches     glitches
 	readmittedAt time.Time // zero once it has answered; see isOnTrial
 }
 
@@ -158,6 +159,9 @@ func (p *Pool) Update(endpoints []Endpoint) {
 		}
 		if i >= 0 && b.weight != t.Weight {
 			p.changedAt = time.Now()
+		}
+		if !t.Checked {
+			b.glitches = glitches{}
 		}
 		b.name, b.holder, b.weight = t.Name, t.Holder, t.Weight
 		b.backup, b.checked, b.proven = t.Backup, t.Checked, b.proven && b.checked == t.Checked
@@ -444,6 +448,7 @@ type State struct {
 	FullSince time.Time
 
 	failure error // the error that Why has in words
+	flaky   error // see [glitches.flaky]
 }
 
 // State returns the state of one backend.
@@ -451,6 +456,7 @@ func (p *Pool) State(b *Backend) State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
+	s.flaky = b.glitches.flaky()
 	switch {
 	case b.gone:
 		s.Status = "gone"

@@ -118,6 +118,32 @@ func TestOnlyBackups(t *testing.T) {
 	problemtest.Want(t, s.problems, "no-backend waits", "backend-out refused")
 }
 
+// TestFlakyBackend: x is a check that fails, r one that finds a replica, and a dot one that passes.
+func TestFlakyBackend(t *testing.T) {
+	results := map[rune]error{'x': errors.New("status 502"), 'r': check.ErrReplica}
+	for checks, want := range map[string][]string{
+		".x..xx....x.":            {"backend-flaky 502"},
+		".x.x.x..............":    {"backend-flaky 502"},
+		".x.x.x...............":   nil,
+		".x.x.x.xxxxxxxxxxxxxxx.": nil,
+		".xxxx...x.":              nil,
+		".x.x...............x.":   nil,
+		".r.r.r.":                 nil,
+	} {
+		t.Run(checks, func(t *testing.T) {
+			s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+			s.populate()
+			s.pool.Update(endpoints(1, 1))
+			for _, result := range checks {
+				s.pool.NoteCheck(s.pool.Backends()[0], time.Now(), results[result])
+			}
+			problemtest.Want(t, s.problems, want...)
+			s.pool.Update(endpoints(1, 1)) // a reload without a check
+			problemtest.Want(t, s.problems)
+		})
+	}
+}
+
 // TestSessionsCut: a full UDP listener ends its idlest session. That is a problem only if the client waits for a reply.
 func TestSessionsCut(t *testing.T) {
 	for _, c := range []struct {

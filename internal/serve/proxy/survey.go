@@ -29,13 +29,14 @@ func (s *service) backendProblems() []problem.Problem {
 	for _, b := range s.pool.Backends() {
 		state := s.pool.State(b)
 		v.addBackend(b, state, unresolved[state.Name].why)
+		v.addFlaky(b, state)
 	}
 	for _, b := range v.cfg.Backends {
 		if lookup, hasFailed := unresolved[b.HostPort()]; hasFailed {
 			v.addUnresolved(b, lookup)
 		}
 	}
-	return append(v.allFull(), v.problems(s.pool.OutSince())...)
+	return slices.Concat(v.allFull(), v.problems(s.pool.OutSince()), v.flaky)
 }
 
 // survey collects what one look at the backends of a listener finds.
@@ -51,6 +52,8 @@ type survey struct {
 	isTrying bool
 	// absent are the backends that get no clients.
 	absent []absence
+	// flaky has a problem for each backend whose check fails now and then.
+	flaky []problem.Problem
 }
 
 // absence is why a backend gets no clients.
@@ -133,6 +136,17 @@ func (v *survey) addBackend(b *Backend, state State, lookup string) {
 			problem.Backend{Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: why, Since: state.FailingSince},
 			absence{cause: failsChecks, repair: repair, isBackup: state.Backup, failure: state.failure, isInferred: state.Status == "unhealthy" && !state.Refuses})
 	}
+}
+
+// addFlaky adds a backend whose check fails now and then, unless it is not meant to get clients.
+func (v *survey) addFlaky(b *Backend, state State) {
+	isSpare := state.Weight == 0 || state.Backup && !state.Eligible
+	if state.flaky == nil || isSpare {
+		return
+	}
+	v.flaky = append(v.flaky, problem.BackendFlaky.With(problem.Backend{
+		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.flaky.Error(),
+	}))
 }
 
 // needsLookup reports whether the file has a name for a backend, and no address.
