@@ -14,6 +14,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/deflate"
+	"murakumo/internal/lib/wake"
 )
 
 // Options are what an Arbiter needs.
@@ -37,6 +38,7 @@ type Arbiter struct {
 	// The voter takes what other voters send before the requests of clients, however many these are.
 	inbox, requests chan incoming
 	raised          problem.Set
+	suspectDisk     wake.Signal // see TestDisk
 
 	mu     sync.Mutex // guards all below
 	known  Identity
@@ -46,6 +48,7 @@ type Arbiter struct {
 	worked time.Time // when most voters answered last
 	voted  time.Time // when the voter of this host was last found to vote
 	asked  map[netip.Addr]asked
+	disks  map[netip.Addr]diskReport
 	// bundles has the daemons that read bundles, as their latest message says.
 	bundles map[netip.Addr]bool
 	read    map[string]remembered
@@ -74,6 +77,7 @@ func New(o Options) *Arbiter {
 		Options: o, client: rand.Uint64(), inbox: make(chan incoming, 256), requests: make(chan incoming, 256),
 		calls: map[uint64]chan<- answer{}, asked: map[netip.Addr]asked{}, bundles: map[netip.Addr]bool{},
 		read: map[string]remembered{}, dropping: map[netip.Addr]bool{},
+		disks: map[netip.Addr]diskReport{}, suspectDisk: wake.New(),
 	}
 }
 
@@ -99,6 +103,7 @@ func (a *Arbiter) deliver(from netip.Addr, m message) {
 		offer(a.inbox, incoming{from, m})
 	case m.Arbiter.Epoch >= a.known.Epoch: // otherwise it does not know yet that an operator recovered the arbiter
 		a.known = m.Arbiter
+		a.disks[from] = diskReport{at: time.Now(), unwritable: parts[0].Response.Unwritable}
 		for _, p := range parts {
 			if r := p.Response; r != nil && r.Leader.IsValid() {
 				a.leader = r.Leader
@@ -177,9 +182,14 @@ func (a *Arbiter) vote(ctx context.Context) (err error) {
 		case now := <-ticker.C:
 			if err = v.tick(); err == nil && now.Sub(looked) >= time.Second {
 				looked = now
+				if v.failedTest {
+					v.testDisk()
+				}
 				a.setFault(v.fault())
 				a.noteVoting(v.isVoter() && v.fault() == "")
 			}
+		case <-a.suspectDisk:
+			v.testDisk()
 		case m := <-a.inbox:
 			err = a.serve(v, m)
 		case m := <-a.requests:

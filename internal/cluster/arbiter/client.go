@@ -127,11 +127,11 @@ func (a *Arbiter) mayAnswer(voter netip.Addr) bool {
 	return true
 }
 
-// Works reports whether most voters answered in the last seconds. It asks nothing: the holder of a lease reads it all the time.
+// Works reports whether most voters answered in the last seconds, and can write. It asks nothing: the holder of a lease reads it all the time.
 func (a *Arbiter) Works() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return time.Since(a.worked) < worksFor
+	return time.Since(a.worked) < worksFor && !lacksDisks(a.Voters, a.disks, time.Now())
 }
 
 // noteWorking records that most voters have answered.

@@ -59,6 +59,8 @@ type response struct {
 	Swapped bool        `json:"swapped,omitempty"`
 	Voter   *VoterState `json:"voter,omitempty"`
 	Error   string      `json:"error,omitempty"`
+	// Unwritable reports that the voter could store no change now. An earlier release does not tell.
+	Unwritable bool `json:"unwritable,omitempty"`
 }
 
 // VoterState is what one voter knows of its arbiter.

@@ -51,6 +51,8 @@ type voter struct {
 	applied  uint64 // index of the last entry in table
 	conf     *pb.ConfState
 	unsaved  *raft.Ready // could not be written yet; until then the voter is silent
+	// failedTest reports that testDisk could not write. The voter goes on, and only tells that.
+	failedTest bool
 
 	now       int // ticks
 	stands    int // for how many ticks this voter has been a candidate for leader
@@ -297,7 +299,7 @@ func (v *voter) handle(from netip.Addr, m message) error {
 }
 
 func (v *voter) request(from netip.Addr, r request) error {
-	t, answer := ticket{r.Client, r.Number}, response{Number: r.Number}
+	t, answer := ticket{r.Client, r.Number}, response{Number: r.Number, Unwritable: v.isUnwritable()}
 	leads := v.isLeader() && v.unsaved == nil
 	switch {
 	case r.Recover && from == v.self:
@@ -406,7 +408,7 @@ func (v *voter) logEnd() LogEnd {
 // fault returns why the voter of an arbiter that has started does not vote, "" if it does.
 func (v *voter) fault() string {
 	switch {
-	case v.unsaved != nil:
+	case v.isUnwritable():
 		return "cannot write to its disk"
 	case v.raft == nil, v.isVoter():
 		return ""

@@ -16,7 +16,7 @@ var (
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "the client-check of {alias} fails at {host}", Reason: "{detail}",
 		Remedy: "Look whether the service hangs or does not listen at the tested address, at the firewall of {host}, at the route there, and for another machine with that address. " +
-			"A client-check causes no failover.",
+			"If clients still get through, look for a rule against the standbys, as by fail2ban. A client-check causes no failover.",
 		TryMove: true,
 	})
 	PartlyUnreached = Define[Tests](Row{
@@ -106,7 +106,7 @@ var OfNewClients = []Code{ListenerFull.Code, ListenerStarved.Code}
 var AnswersWithError = DefineFault[None](FaultRow{
 	Code: "answers-with-error", Title: "a server answers a client check, but not as expected",
 	Reason: "a server answers at the address",
-	Remedy: "Correct what the answer names, in the service or in client-check. If it is not from this service, look for another program at that port, or another machine with the address.",
+	Remedy: "Correct what the answer names, in the service or in client-check. The log of the server can say more, such as that a password has expired. If the answer is not from this service, look for another program at that port, or another machine with the address.",
 })
 
 // DNSElsewhere is why a client check of the DNS port gets no answer.

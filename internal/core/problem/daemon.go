@@ -94,7 +94,7 @@ var (
 	VoterFails = Define[Detail](Row{
 		Code: "voter-fails", Kind: KindArbiter, Severity: Warning, After: 10 * time.Second,
 		Title: "the voter on {host} does not vote", Reason: "{detail}",
-		Remedy: "Repair it before another voter fails. To see all voters: mrkmctl arbiter",
+		Remedy: "Repair it: exclusive services need most voters. To see all voters: mrkmctl arbiter",
 	})
 	VoterDamaged = Define[VoterFile](Row{
 		Code: "voter-damaged", Kind: KindArbiter, Severity: Warning,

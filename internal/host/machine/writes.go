@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"errors"
 	"os"
 	"sync"
 	"time"
@@ -28,7 +29,16 @@ type writesTo struct {
 }
 
 // Test writes into each of these folders, and does not wait for that. There is never more than one write in a folder that hangs.
-func (w *Writes) Test(folders []string) { w.test(folders, writeDurably) }
+// It calls failed for each folder in which the write fails.
+func (w *Writes) Test(folders []string, failed func(folder string)) {
+	w.test(folders, func(folder string) error {
+		err := writeDurably(folder)
+		if err != nil && !errors.Is(err, errors.ErrUnsupported) { // some file systems have no files without a name
+			failed(folder)
+		}
+		return err
+	})
+}
 
 func (w *Writes) test(folders []string, write func(folder string) error) {
 	w.mu.Lock()

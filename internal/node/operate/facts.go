@@ -87,6 +87,7 @@ func told(own []problem.Problem) []problem.Problem {
 
 func (c *Commands) addFacts(r *doctor.Report) {
 	cfg := c.Config()
+	c.retestVoters()
 	own := c.ownProblems()
 	isListenerHarmed := slices.ContainsFunc(own, harmsListener)
 	r.SetProblems(told(own))

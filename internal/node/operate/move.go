@@ -31,6 +31,9 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	case target == from.Address:
 		return []control.Step{{Alias: o.Alias, Text: "is active on " + from.Label() + " already"}}, nil
 	}
+	if err := c.refuseWithoutQuorum(ctx, s, from); err != nil {
+		return nil, err
+	}
 	inCloud, err := c.objection(ctx, s, target)
 	if err != nil {
 		return nil, err

@@ -5,8 +5,24 @@ import (
 	"context"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/report/control"
 )
+
+// refuseWithoutQuorum returns an error if the active host would keep a service, because no other host could get its lease.
+func (c *Commands) refuseWithoutQuorum(ctx context.Context, s roster.Service, active roster.Host) error {
+	if !s.IsExclusive() {
+		return nil
+	}
+	facts, _ := c.factsNow(ctx, active.Address) // without them, the move finds out
+	for _, p := range facts.Problems {
+		if p.Code == problem.NoVoters.Code {
+			return control.Errorf(control.Conflict, "nothing was moved: %s has no quorum, and no vote from %s. To see why: mrkmctl arbiter", active.Label(), c.labels(p.Peers))
+		}
+	}
+	return nil
+}
 
 // ownLoss returns why the database server of this host would not start again after a planned stop; "": it would, or nobody knows.
 func (c *Commands) ownLoss(ctx context.Context, alias string) string {

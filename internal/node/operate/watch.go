@@ -26,6 +26,8 @@ const (
 	// filesInterval is the time between two looks at files and hooks. While a takeover would fail
 	// because of one, it is repairInterval: that keeps the duty from moving here.
 	filesInterval, repairInterval = 3 * lookInterval, time.Second
+	// promptVotes is how long the facts of a host without a quorum wait for the voters.
+	promptVotes = 30 * time.Millisecond
 	// measureInterval is the time between two measurements as long as they find something.
 	measureInterval = 30 * time.Second
 )
@@ -40,7 +42,7 @@ func (c *Commands) WatchProblems(ctx context.Context) error {
 			return nil
 		}
 		if !c.Simulated {
-			c.writes.Test(slices.Collect(maps.Keys(c.durable())))
+			c.writes.Test(slices.Collect(maps.Keys(c.durable())), c.writeFailed)
 		}
 		c.reportDuplicate(ctx)
 		c.retestPaths(ctx)
@@ -141,6 +143,13 @@ func (c *Commands) durable() map[string]string {
 	return folders
 }
 
+// writeFailed has the voter of this host test its file, if that is in the folder.
+func (c *Commands) writeFailed(folder string) {
+	if c.Leases.Arbiter != nil && folder == filepath.Dir(c.State.Path) {
+		c.Leases.Arbiter.TestDisk()
+	}
+}
+
 // isAboutDead reports whether a problem says that no packets come from a host which responds to no
 // other host either. It is dead then, and no packets get lost.
 func (c *Commands) isAboutDead(ctx context.Context, p problem.Problem) bool {
@@ -178,4 +187,17 @@ func (c *Commands) voterProblems(ctx context.Context) []problem.Problem {
 		return nil
 	}
 	return []problem.Problem{problem.NoVoters.With(problem.OfPeers{Peers: missing})}
+}
+
+// retestVoters ends a lost quorum if most voters answer at once. The next look is seconds away.
+func (c *Commands) retestVoters() {
+	isLost := func(p problem.Problem) bool { return p.Code == problem.NoVoters.Code }
+	if !slices.ContainsFunc(c.voters.Problems(), isLost) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), promptVotes)
+	defer cancel()
+	if voters := c.Leases.Arbiter.Voters; 2*len(c.Leases.Arbiter.Working(ctx, voters)) > len(voters) {
+		c.voters.Replace(nil)
+	}
 }

@@ -205,7 +205,7 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		if p.Alias == s.alias && p.touches(o.span) && slices.Contains(problem.OfClientChecks, p.Code) {
 			p.told = true // it is what testers saw of this outage
 		}
-		if !s.hinders(p, in) && !s.harmsBeside(p, in) {
+		if !s.hinders(p, in) && !s.harmsBeside(p, in) && !s.costsQuorum(p, in, troubles) {
 			continue
 		}
 		p.told = true
