@@ -100,7 +100,7 @@ func (h History) sum() string {
 	case len(h.Incidents) > 0:
 		return "no outage"
 	}
-	return "nothing happened"
+	return "no incident is recorded"
 }
 
 // heading returns the sum of the outages, the uptime, and what is not known.
