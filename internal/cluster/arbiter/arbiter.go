@@ -172,6 +172,13 @@ func (a *Arbiter) vote(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	db.reserve()
+	tests := make(chan error)
+	testing, endTests := context.WithCancel(ctx)
+	var tester sync.WaitGroup
+	defer tester.Wait()
+	defer endTests()
+	tester.Go(func() { a.testDisk(testing, db, tests) })
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
 	looked := time.Now() // a voter that fails again soon after it was opened keeps its problem
@@ -182,14 +189,11 @@ func (a *Arbiter) vote(ctx context.Context) (err error) {
 		case now := <-ticker.C:
 			if err = v.tick(); err == nil && now.Sub(looked) >= time.Second {
 				looked = now
-				if v.failedTest {
-					v.testDisk()
-				}
 				a.setFault(v.fault())
 				a.noteVoting(v.isVoter() && v.fault() == "")
 			}
-		case <-a.suspectDisk:
-			v.testDisk()
+		case result := <-tests:
+			v.noteTest(result)
 		case m := <-a.inbox:
 			err = a.serve(v, m)
 		case m := <-a.requests:

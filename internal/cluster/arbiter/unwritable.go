@@ -1,19 +1,93 @@
 package arbiter
 
 import (
+	"context"
+	"fmt"
 	"net/netip"
 	"time"
+
+	bolt "go.etcd.io/bbolt"
+
+	"murakumo/internal/core/problem"
 )
 
 // This file finds voters that cannot write, before a lease depends on them. A voter writes only when
 // a lease changes, which can be months away. Until then it answers reads, and would seem to work.
 
+const (
+	// reservedBytes is the room that a new file takes at once, so that a full disk stops no voter with a few leases.
+	reservedBytes = 256 << 10
+	// testBytes is more than a release and a takeover write.
+	testBytes = 16 << 10
+)
+
 // TestDisk makes the voter of this host try a write. It does not block. Call it when another write
 // to its disk has failed: only the voter can tell whether its file has room left.
 func (a *Arbiter) TestDisk() { a.suspectDisk.Set() }
 
-// testDisk writes a transaction that changes nothing.
-func (v *voter) testDisk() { v.failedTest = v.disk.save(saved{}) != nil }
+// testDisk sends the result of each test, until ctx is done. It repeats a failed test every second.
+// The voter does not wait for it: a broken disk can take long to fail.
+func (a *Arbiter) testDisk(ctx context.Context, db *database, results chan<- error) {
+	var again <-chan time.Time
+	for {
+		select {
+		case <-a.suspectDisk:
+		case <-again:
+		case <-ctx.Done():
+			return
+		}
+		err := db.makeRoom(testBytes)
+		if again = nil; err != nil {
+			again = time.After(time.Second)
+		}
+		select {
+		case results <- err:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// reserve makes room in a small file. A voter works without that, so errors are left to its writes.
+func (d *database) reserve() {
+	isSmall := false
+	_ = d.db.View(func(tx *bolt.Tx) error {
+		isSmall = tx.Size() < reservedBytes
+		return nil
+	})
+	if isSmall {
+		_ = d.makeRoom(reservedBytes)
+	}
+}
+
+// makeRoom stores a value of a size, and deletes it. The file keeps these pages for later writes.
+// All releases ignore the value, if a crash leaves it behind.
+func (d *database) makeRoom(size int) (err error) {
+	defer func() { // bbolt panics on some damaged files
+		if r := recover(); r != nil {
+			err = fmt.Errorf("%w: %v", errDamaged, r)
+		}
+	}()
+	name := []byte("padding") // a bucket of its own shares no page with the snapshot
+	err = d.db.Update(func(tx *bolt.Tx) error {
+		b, err := tx.CreateBucketIfNotExists(name)
+		if err != nil {
+			return err
+		}
+		return b.Put(name, make([]byte, size))
+	})
+	if err != nil {
+		return err
+	}
+	return d.db.Update(func(tx *bolt.Tx) error { return tx.DeleteBucket(name) })
+}
+
+// noteTest takes the result of a test of the disk.
+func (v *voter) noteTest(err error) {
+	if err != nil && !v.failedTest {
+		v.log.Error("arbiter: a test write has failed; this voter does not count until its disk is repaired", "error", err, "problem", problem.VoterFails.Code)
+	}
+	v.failedTest = err != nil
+}
 
 // isUnwritable reports whether the latest write or test has failed.
 func (v *voter) isUnwritable() bool { return v.unsaved != nil || v.failedTest }
@@ -24,7 +98,7 @@ type diskReport struct {
 	unwritable bool
 }
 
-// lacksDisks reports whether a majority of the voters answers only with those that cannot write.
+// lacksDisks reports whether a voter cannot write, and the other voters that answer are no majority.
 func lacksDisks(voters []netip.Addr, reports map[netip.Addr]diskReport, now time.Time) bool {
 	writing, failing := 0, 0
 	for _, voter := range voters {

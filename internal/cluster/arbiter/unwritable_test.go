@@ -3,9 +3,13 @@ package arbiter
 import (
 	"log/slog"
 	"net/netip"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	bolt "go.etcd.io/bbolt"
+	pb "go.etcd.io/raft/v3/raftpb"
 )
 
 // TestWorksNeedsDisks: each letter is a voter that writes (w), only reads (r), or is dead (d).
@@ -32,5 +36,34 @@ func TestWorksNeedsDisks(t *testing.T) {
 				t.Errorf("%s: works is %v", voters, got)
 			}
 		})
+	}
+}
+
+// TestReserveHoldsTheLog: a log of the full length, with tests in between, needs no new page. The tests lose no entry.
+func TestReserveHoldsTheLog(t *testing.T) {
+	d, err := openDatabase(filepath.Join(t.TempDir(), "arbiter.db"))
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(err)
+	defer d.close()
+	d.db.NoSync = true // no crash happens here
+	size := func() (bytes int64) {
+		must(d.db.View(func(tx *bolt.Tx) error { bytes = tx.Size(); return nil }))
+		return bytes
+	}
+	must(d.save(saved{identity: &identity{ID: 1}}))
+	d.reserve()
+	reserved := size()
+	for i := range uint64(compactAfter) {
+		must(d.save(saved{entries: []*pb.Entry{{Index: new(i + 1), Data: make([]byte, 300)}}}))
+		must(d.makeRoom(testBytes))
+	}
+	s, err := d.load()
+	if must(err); len(s.entries) != compactAfter || size() != reserved {
+		t.Errorf("%d entries; the file has grown from %d to %d bytes", len(s.entries), reserved, size())
 	}
 }

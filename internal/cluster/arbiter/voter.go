@@ -51,7 +51,7 @@ type voter struct {
 	applied  uint64 // index of the last entry in table
 	conf     *pb.ConfState
 	unsaved  *raft.Ready // could not be written yet; until then the voter is silent
-	// failedTest reports that testDisk could not write. The voter goes on, and only tells that.
+	// failedTest reports that the latest test of the disk has failed. The voter goes on, and only tells that.
 	failedTest bool
 
 	now       int // ticks

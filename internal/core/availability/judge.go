@@ -50,9 +50,9 @@ type Standing struct {
 	Vacant bool
 	// Unfinished reports that only a host serves it which is still taking over.
 	Unfinished bool
-	// Unheard reports that the state is unknown because no other host hears the one that serves, although it may reach its clients.
+	// OutOfTouch reports that the state is unknown because no other host hears the one that serves, although it may reach its clients.
 	// On that host, Causes has the problems of its paths. On the others, the service is Vacant.
-	Unheard bool
+	OutOfTouch bool
 	// Idle are the hosts of a name that serve nobody: DNS leads to them in vain, or it leaves them out as backups meanwhile.
 	Idle []netip.Addr
 }
@@ -216,7 +216,7 @@ func (j judge) service(s roster.Service) Standing {
 		for _, c := range serving {
 			causes = append(causes, j.unheard[c.Address]...)
 		}
-		return Standing{Subject: subject, State: Unknown, Causes: causes, Unheard: len(causes) > 0}
+		return Standing{Subject: subject, State: Unknown, Causes: causes, OutOfTouch: len(causes) > 0}
 	}
 	endsService := func(i int) bool { return j.isTotal(i) && !IsOfResolver(j.Problems[i]) } // a virtual IP can have other ports, too
 	servesSome := func(c roster.Candidate) bool {
@@ -252,10 +252,10 @@ func (j judge) vacant(s roster.Service) Standing {
 		standing.State = Unknown
 	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
-		if c.Role == roster.Active && c.Healthy && j.Occupied[s.Name] { // perhaps only its gossip or its daemon has failed
-			standing.Unheard = true
+		if j.Occupied[s.Name] && c.Healthy && s.IsLastActive(c) { // perhaps only its gossip or its daemon has failed
+			standing.OutOfTouch = true
 		}
-		if j.isolated || standing.Unheard {
+		if j.isolated || standing.OutOfTouch {
 			standing.State = Unknown
 		}
 		if since := j.Silent[c.Address]; c.Role == roster.Active && since.After(standing.Since) {

@@ -269,7 +269,7 @@ var (
 		Code: "backend-flaky", Kind: KindListener, Severity: Warning, Spread: Shared, MayHarm: true, EndsLate: true,
 		Title: "the backend {backend} of the listener {listener} on {host} fails its check now and then", Reason: "{detail}",
 		Remedy: "It gets clients in between, and may fail some of them. Look for that error in its log, and at its load; to keep clients away, give it weight 0 and reload. " +
-			"This warning ends after 15 equal results in a row.",
+			"This warning ends when 15 checks in a row have passed.",
 	})
 	BackendUnresolved = Define[Backend](Row{
 		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 5 * time.Second,

@@ -40,6 +40,8 @@ type Candidate struct {
 	TTL       time.Duration // of that answer
 	// OwnAddresses are all that the host has under its own name.
 	OwnAddresses []netip.Addr
+	// Activation is the number of its latest takeover, which rises from host to host.
+	Activation uint64
 	// Turn is its place in the order in which hosts take over.
 	Turn int
 	// Broken reports that a fault keeps the host from serving, and not only an operator. Package
@@ -146,6 +148,7 @@ func candidateOf(h Host, name *catalog.Name, e catalog.Entry) Candidate {
 	c := Candidate{
 		Host: h, Candidate: e.Candidate(), Priority: e.Priority, Drained: e.Drained, Addresses: []netip.Addr{e.Addr},
 		CNAME: e.Target(), TTL: time.Duration(e.TTL) * time.Second, Form: FormOf(e.Record), Role: RoleOf(e.Record),
+		Activation: e.Activated,
 	}
 	if c.Form != Single {
 		c.Healthy = e.Active
@@ -229,6 +232,12 @@ func (s Service) Candidate(host netip.Addr) (Candidate, bool) {
 // HasDuty reports whether the service has a duty that moves between hosts.
 func (s Service) HasDuty() bool {
 	return slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return c.Form != Each })
+}
+
+// IsLastActive reports whether a host is active by its record, and no other one has taken over since. The record of a dead host stays.
+func (s Service) IsLastActive(c Candidate) bool {
+	isLater := func(other Candidate) bool { return c.Form == Single && other.Activation > c.Activation }
+	return c.Role == Active && !slices.ContainsFunc(s.Candidates, isLater)
 }
 
 // IsExclusive reports whether a host needs a lease to be active.

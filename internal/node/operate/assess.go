@@ -75,7 +75,7 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Untold = &problem.EarlierRelease
 		case !asked && len(members) > atOnce: // they take turns, so it can be any of them
 			h.Untold = &problem.NotAsked
-		case a.received.IsZero() || a.asked.Sub(a.received) > factsCount:
+		case a.received.IsZero(), !a.startSeen.IsZero(), a.asked.Sub(a.received) > factsCount:
 			h.Untold = &problem.NoReport
 		case a.isSilent() && h.IsAlive(): // only its heartbeats come in time
 			h.Untold = &problem.NoReport
@@ -148,6 +148,8 @@ type hostFacts struct {
 	missed      int
 	missedSince time.Time
 	earlier     bool // its release lacks the request
+	// startSeen is when this host saw it begin to serve, as long as the facts are from before that; else zero.
+	startSeen time.Time
 }
 
 func (a hostFacts) isSilent() bool {
@@ -178,6 +180,7 @@ func (x *factsCache) get(ctx context.Context, c *Commands) map[catalog.Owner]hos
 	// The replies are for all callers. A caller that gives up must not make hosts look silent.
 	ctx = context.WithoutCancel(ctx)
 	if time.Since(x.at) >= factsKept {
+		x.noteStarters(c.View())
 		x.askAll(ctx, c)
 	}
 	x.askStarters(ctx, c)
@@ -187,9 +190,7 @@ func (x *factsCache) get(ctx context.Context, c *Commands) map[catalog.Owner]hos
 // askStarters asks the hosts that have begun to serve since the latest requests. Their earlier facts
 // lack what keeps their clients from being served, so the service would seem to be up.
 func (x *factsCache) askStarters(ctx context.Context, c *Commands) {
-	before := x.view
-	x.view = c.View()
-	hosts := slices.DeleteFunc(starters(before, x.view), func(h catalog.Owner) bool { return x.last[h].received.IsZero() })
+	hosts := x.noteStarters(c.View())
 	if len(hosts) == 0 {
 		return
 	}
@@ -204,6 +205,22 @@ func (x *factsCache) askStarters(ctx context.Context, c *Commands) {
 		next[h] = a
 	})
 	x.last = next
+}
+
+// noteStarters returns the hosts that have begun to serve since the last call, and marks their facts as outdated.
+func (x *factsCache) noteStarters(now *catalog.View) (hosts []catalog.Owner) {
+	if x.view != nil {
+		hosts = slices.DeleteFunc(starters(x.view, now), func(h catalog.Owner) bool { return x.last[h].asked.IsZero() })
+	}
+	if x.view = now; len(hosts) > 0 {
+		x.last = maps.Clone(x.last) // earlier callers still read the old map
+	}
+	for _, h := range hosts {
+		a := x.last[h]
+		a.startSeen = time.Now()
+		x.last[h] = a
+	}
+	return hosts
 }
 
 // starters returns the hosts that serve a service now, and did not in an earlier table.
@@ -223,7 +240,6 @@ func starters(before, now *catalog.View) []catalog.Owner {
 func (x *factsCache) askAll(ctx context.Context, c *Commands) {
 	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
-	x.view = c.View()
 	next := map[catalog.Owner]hostFacts{}
 	var mu sync.Mutex // guards next
 	var asking sync.WaitGroup
@@ -255,13 +271,14 @@ func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before host
 	if err == nil {
 		return c.factsOf(ctx, host, &doctor.Report{Facts: facts})
 	}
-	next := hostFacts{facts: before.facts, received: before.received, asked: asked, missed: 1, missedSince: asked}
+	next := hostFacts{facts: before.facts, received: before.received, asked: asked, missed: 1, missedSince: asked, startSeen: before.startSeen}
 	if before.missed > 0 && asked.Sub(before.asked) <= forgottenAfter {
 		next.missed = before.missed + 1
 		next.missedSince = before.missedSince
 	}
-	if late := c.late.noteMiss(host); late.received.After(next.received) {
+	if late := c.late.noteMiss(host); late.asked.After(next.received) && late.asked.After(next.startSeen) {
 		next.facts, next.received = late.facts, late.received
+		next.startSeen = time.Time{}
 	}
 	c.Missed.Set()
 	return next

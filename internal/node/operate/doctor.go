@@ -236,8 +236,10 @@ func (c *Commands) retestPaths(ctx context.Context) {
 // disproves reports whether one test shows that a fault of a path is over. No single test does that for lost packets.
 func (c *Commands) disproves(ctx context.Context, p problem.Problem) bool {
 	switch p.Code {
-	case problem.Unheard.Code, problem.Deaf.Code, problem.NoRoute.Code, problem.SlowPath.Code:
+	case problem.Unheard.Code, problem.Deaf.Code, problem.NoRoute.Code:
 		return c.ping(ctx, p.Peers[0], 1)
+	case problem.SlowPath.Code:
+		return pinger(func(size int) bool { return c.ping(ctx, p.Peers[0], size) }).answersAll()
 	case problem.MTU.Code:
 		return c.ping(ctx, p.Peers[0], fullPacket)
 	case problem.NoTCP.Code:
@@ -262,7 +264,7 @@ func (c *Commands) echoTo(host netip.Addr) echo {
 }
 
 func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
-	l := c.echoTo(to).measure(ctx)
+	l := measurePath(ctx, c.echoTo(to))
 	l.To = to
 	responded := false
 	if l.Received > 0 {

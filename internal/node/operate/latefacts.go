@@ -30,7 +30,7 @@ type lateHost struct {
 	latest hostFacts // zero until it has replied
 }
 
-// noteMiss has a host asked from now on, and returns its latest reply.
+// noteMiss adds a host to the late ones, and returns its latest reply.
 func (x *lateFacts) noteMiss(host catalog.Owner) hostFacts {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -65,7 +65,7 @@ func (x *lateFacts) wanted(v *catalog.View) []catalog.Owner {
 	return all[:min(len(all), atOnce)]
 }
 
-// AskLateHosts asks them with more patience, until ctx is done. It has no timer while all hosts reply in time.
+// AskLateHosts asks the late hosts for their facts with more patience, until ctx is done. It has no timer while all hosts reply in time.
 func (c *Commands) AskLateHosts(ctx context.Context) error {
 	for ctx.Err() == nil {
 		hosts := c.late.wanted(c.View())
@@ -89,7 +89,9 @@ func (c *Commands) askLate(ctx context.Context, hosts []catalog.Owner) {
 	askInTurns(ctx, hosts, func(host catalog.Owner) {
 		facts, err := duty.FactsRequest.AskOnce(ctx, c.Peers, host, call.Nothing{})
 		if took := time.Since(begin); err == nil {
-			c.late.noteReply(host, c.factsOf(ctx, host, &doctor.Report{Facts: facts}), took)
+			reply := c.factsOf(ctx, host, &doctor.Report{Facts: facts})
+			reply.asked = begin
+			c.late.noteReply(host, reply, took)
 		}
 	})
 	<-ctx.Done()

@@ -1,8 +1,6 @@
 package operate
 
 import (
-	"context"
-	"sync"
 	"time"
 
 	"murakumo/internal/report/doctor"
@@ -20,54 +18,6 @@ const (
 	// pause is how many pings in a row are a pause of the daemon. Fewer are below the tolerated loss.
 	pause = 3
 )
-
-// echo sends one request of a size, and reports whether its response came before ctx was done.
-type echo func(ctx context.Context, size int) bool
-
-// measure returns the link with what pings show. A ping that is overdue goes on waiting while the
-// next ones are sent: only its response tells a slow path from a broken one.
-func (send echo) measure(ctx context.Context) doctor.Link {
-	ctx, cancel := context.WithCancel(ctx)
-	var waiting sync.WaitGroup
-	var overdue []*sentPing
-	l := pinger(func(size int) bool {
-		p, answered := &sentPing{size: size}, make(chan struct{})
-		begin := time.Now()
-		waiting.Go(func() {
-			if send(ctx, size) {
-				p.took = time.Since(begin)
-				close(answered)
-			}
-		})
-		select {
-		case <-answered:
-			return true
-		case <-time.After(pingTimeout):
-			overdue = append(overdue, p)
-		case <-ctx.Done():
-		}
-		return false
-	}).measure()
-	cancel()
-	waiting.Wait()
-	for _, p := range overdue {
-		switch {
-		case p.took == 0:
-		case p.size == fullPacket:
-			l.Large = true
-		default:
-			l.Late++
-			l.Slowest = max(l.Slowest, p.took.Seconds())
-		}
-	}
-	return l
-}
-
-// sentPing is a ping with the time until its response; 0: none came.
-type sentPing struct {
-	size int
-	took time.Duration
-}
 
 // pinger sends a request of a size, and reports whether a response came in time.
 type pinger func(size int) bool
@@ -92,6 +42,16 @@ func (ping pinger) answersFullPacket() bool {
 		}
 	}
 	return false
+}
+
+// answersAll reports whether a row of small pings gets responses.
+func (ping pinger) answersAll() bool {
+	for range pings {
+		if !ping(1) {
+			return false
+		}
+	}
+	return true
 }
 
 // count sends small pings. It leaves out one pause of a host that has responded at all.

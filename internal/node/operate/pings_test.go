@@ -3,6 +3,7 @@ package operate
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -73,17 +74,19 @@ func TestLateIsNotLost(t *testing.T) {
 		large time.Duration
 		want  string
 	}{
-		"all are late":        {[]time.Duration{slow}, slow, "[slow-path]"},
-		"all are very late":   {[]time.Duration{2 * time.Second}, never, "[slow-path]"},
-		"half are late":       {[]time.Duration{quick, slow}, quick, "[slow-path]"},
-		"large ones are late": {[]time.Duration{quick}, slow, "[]"},
-		"large ones are lost": {[]time.Duration{quick}, never, "[mtu]"},
-		"more lost than late": {[]time.Duration{quick, never, quick, never, slow}, quick, "[packet-loss]"},
-		"all are lost":        {[]time.Duration{never}, never, "[one-way]"},
+		"all are late":            {[]time.Duration{slow}, slow, "[slow-path]"},
+		"all are very late":       {[]time.Duration{2 * time.Second}, never, "[slow-path]"},
+		"half are late":           {[]time.Duration{quick, slow}, quick, "[slow-path]"},
+		"large ones are late":     {[]time.Duration{quick}, slow, "[]"},
+		"large ones are lost":     {[]time.Duration{quick}, never, "[mtu]"},
+		"more lost than late":     {[]time.Duration{quick, never, quick, never, slow}, quick, "[slow-path packet-loss]"},
+		"only the first is quick": {append([]time.Duration{slow, quick}, slices.Repeat([]time.Duration{slow}, 40)...), slow, "[slow-path]"},
+		"the daemon stands still": {append([]time.Duration{quick, quick, slow + pingTimeout, slow, slow - pingTimeout}, slices.Repeat([]time.Duration{quick}, 40)...), quick, "[]"},
+		"all are lost":            {[]time.Duration{never}, never, "[one-way]"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var sent atomic.Int64
-			link := echo(func(ctx context.Context, size int) bool {
+			link := measurePath(t.Context(), func(ctx context.Context, size int) bool {
 				delay := c.large
 				if size != fullPacket {
 					delay = c.small[int(sent.Add(1))%len(c.small)]
@@ -94,7 +97,7 @@ func TestLateIsNotLost(t *testing.T) {
 				case <-ctx.Done():
 					return false
 				}
-			}).measure(t.Context())
+			})
 			if got := codesOf(link); got != c.want {
 				t.Errorf("%s: %s, want %s: %+v", name, got, c.want, link)
 			}

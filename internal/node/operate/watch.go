@@ -27,7 +27,7 @@ const (
 	// because of one, it is repairInterval: that keeps the duty from moving here.
 	filesInterval, repairInterval = 3 * lookInterval, time.Second
 	// promptVotes is how long the facts of a host without a quorum wait for the voters.
-	promptVotes = 30 * time.Millisecond
+	promptVotes = 100 * time.Millisecond
 	// measureInterval is the time between two measurements as long as they find something.
 	measureInterval = 30 * time.Second
 )

@@ -142,7 +142,7 @@ func stateOf(ctx context.Context, n Node) state {
 		} else if of.Exposed {
 			card.Problem = "no standby"
 		}
-		if next, found := of.Next(); found && of.HasDuty() && !of.Unheard {
+		if next, found := of.Next(); found && of.HasDuty() && !of.OutOfTouch {
 			card.Next, card.Doubtful = next.Label(), next.Readiness != roster.Ready
 		}
 		for _, h := range of.Ignored {

@@ -116,9 +116,9 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	for _, of := range a.Services {
 		service := ServiceStatus{Name: of.Name, Level: a.ServiceLevel(of), Addresses: of.Addresses(), Active: []string{}, Hosts: []Part{}}
 		service.State, service.Availability = serviceState(of, service.Level), of.State
-		service.Isolated = of.Vacant && of.State == availability.Unknown && !of.Unheard
+		service.Isolated = of.Vacant && of.State == availability.Unknown && !of.OutOfTouch
 		service.Failover = of.IfActiveDies()
-		if next, found := of.Standby(); found && of.HasDuty() && !of.Unheard {
+		if next, found := of.Standby(); found && of.HasDuty() && !of.OutOfTouch {
 			service.Next = next.Label()
 		}
 		for _, c := range of.Candidates {
@@ -162,7 +162,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 
 func serviceState(s doctor.Service, level doctor.Level) string {
 	switch {
-	case s.Unheard:
+	case s.OutOfTouch:
 		return availability.Unknown.String()
 	case s.State == availability.Down, s.Vacant:
 		return availability.Down.String()

@@ -26,7 +26,7 @@ func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, i
 	faults := suspects(impacts).without(late)
 
 	active := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Active })
-	if f := faults.on(addresses(active)); f != nil {
+	if f := cmp.Or(faults.on(addresses(s.Select(s.IsLastActive))), faults.on(addresses(active))); f != nil {
 		return f
 	}
 	isSound := func(c roster.Candidate) bool { return !isLate(c) && faults.on([]netip.Addr{c.Address}) == nil }

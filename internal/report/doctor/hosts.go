@@ -90,7 +90,7 @@ func (x *search) mayHoldVIP(h *Host) bool {
 			return false
 		}
 		c, _ := s.Candidate(h.Address)
-		return c.Role == roster.Active
+		return s.IsLastActive(c)
 	})
 }
 

@@ -48,15 +48,8 @@ const (
 	maxLoss   = 0.1
 )
 
-// missed returns how many requests had no response in time.
-func (l Link) missed() int { return l.Sent - l.Received }
-
-func (l Link) missesMany() bool { return float64(l.missed()) > maxLoss*float64(l.Sent) }
-
-// isSlow reports whether the missed responses were late rather than lost. The last ones were still on their way.
-func (l Link) isSlow() bool {
-	return l.missesMany() && l.Late > 0 && (l.Received == 0 || 2*l.Late >= l.missed())
-}
+// isMany reports whether more requests have had a fate than chance explains.
+func (l Link) isMany(count int) bool { return float64(count) > maxLoss*float64(l.Sent) }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
@@ -72,17 +65,20 @@ func (r Report) Measured(port uint16, directory string) (all []problem.Problem) 
 		path := func(detail string) problem.PathFault {
 			return problem.PathFault{Peer: l.To, Port: port, Detail: detail}
 		}
+		lost := l.Sent - l.Received - l.Late
+		loss := problem.Loss.With(problem.PathLoss{Peer: l.To, Lost: lost, Sent: l.Sent})
 		switch {
 		case l.NoRoute != "":
 			add(true, problem.NoRoute.With(path(l.NoRoute)))
-		case l.isSlow():
+		case l.isMany(l.Late):
 			add(true, problem.SlowPath.With(problem.PathDelay{Peer: l.To, Slowest: seconds(l.Slowest)}))
+			add(l.isMany(lost), loss)
 		case l.Received == 0 && slices.Contains(r.Heard, l.To):
 			add(true, problem.Deaf.With(path("")))
 		case l.Received == 0:
 			add(true, problem.Unheard.With(path("")))
 		default:
-			add(l.missesMany(), problem.Loss.With(problem.PathLoss{Peer: l.To, Lost: l.missed() - l.Late, Sent: l.Sent}))
+			add(l.isMany(lost), loss)
 			add(!l.Large, problem.MTU.With(path("")))
 			add(l.TCP != "", problem.NoTCP.With(path(l.TCP)))
 		}

@@ -143,7 +143,7 @@ func newOutlook(service string, o roster.Outlook) Outlook {
 
 // IfActiveDies returns what becomes of the service if its active host dies; nil: no single host has it, or that is not known.
 func (s Service) IfActiveDies() *Outlook {
-	if !s.HasDuty() || s.Unheard || !slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty) {
+	if !s.HasDuty() || s.OutOfTouch || !slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty) {
 		return nil
 	}
 	return new(newOutlook(s.Name, s.Failover()))

@@ -17,8 +17,8 @@ type Service struct {
 	State availability.State
 	// Vacant reports that no host which responds serves it.
 	Vacant bool
-	// Unheard: see [availability.Standing]. Then it is not known either what its standbys would do.
-	Unheard bool
+	// OutOfTouch: see [availability.Standing]. Then it is not known either what its standbys would do.
+	OutOfTouch bool
 	// Exposed reports that a host serves it, and no other host would take over.
 	Exposed bool
 	// Planned reports that a drain is why it is exposed.
@@ -129,7 +129,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 			x.add(problem.ServiceDown.With(of))
 		}
 		cmp.Or(f, x.found[len(x.found)-1]).harm(standing.Subject)
-		return Service{Service: s, State: standing.State, Vacant: true, Unheard: standing.Unheard}
+		return Service{Service: s, State: standing.State, Vacant: true, OutOfTouch: standing.OutOfTouch}
 	case standing.Unfinished:
 		for _, f := range faultsOf(impacts) {
 			if f.isWork() || f.Code == problem.TakeoverFailed.Code {
@@ -137,13 +137,13 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 			}
 		}
 		return Service{Service: s, State: standing.State}
-	case standing.Unheard:
+	case standing.OutOfTouch:
 		for _, f := range x.found {
 			if slices.ContainsFunc(f.effects, func(e effect) bool { return e.harms == standing.Subject }) {
 				f.down, f.unheard = append(f.down, s.Name), true
 			}
 		}
-		return Service{Service: s, State: standing.State, Unheard: true}
+		return Service{Service: s, State: standing.State, OutOfTouch: true}
 	case s.Quorum.Holds() && s.Failover().Outcome == roster.NoQuorum:
 		x.blameVoters(s.Name)
 		return Service{Service: s, State: standing.State, Exposed: true}

@@ -144,7 +144,7 @@ func (a Assessment) ServiceLevel(s Service) Level {
 // level returns the level that a service has at least.
 func (s Service) level() Level {
 	switch {
-	case s.State == availability.Down, s.Vacant, s.Unheard:
+	case s.State == availability.Down, s.Vacant, s.OutOfTouch:
 		return LevelCritical
 	case s.State == availability.Degraded, s.Exposed && !s.Planned:
 		return LevelWarning

@@ -233,7 +233,7 @@ func (s *States) noteHarms(look Look) {
 		}
 	}
 	for _, standing := range look.Standings {
-		if standing.Unheard { // it has no beginning, and a cause for each host
+		if standing.OutOfTouch { // it has no beginning, and a cause for each host
 			continue
 		}
 		for _, i := range standing.Causes {

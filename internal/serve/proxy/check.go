@@ -32,6 +32,7 @@ func (s *service) checkBackends(ctx context.Context, cfg *config.Proxy) {
 			c.stop()
 			<-c.done
 			delete(s.checking, b)
+			s.pool.ForgetGlitches(b)
 			if cfg.Check == nil {
 				s.pool.NoteCheck(b, time.Now(), nil)
 				s.pool.SetHealth(b, nil)

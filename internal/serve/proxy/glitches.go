@@ -6,8 +6,8 @@ package proxy
 const (
 	// flakyAfter is how often a check has to fail and pass again. A restart and a lost packet stay below it.
 	flakyAfter = 3
-	// steadyResults is how many equal results in a row make a backend simply healthy, or broken.
-	steadyResults = 15
+	// After so many results in a row, a backend is simply healthy, or simply broken.
+	steadyPasses, steadyFailures = 15, 5
 )
 
 // glitches follows the results of one check. The zero value has seen none.
@@ -30,7 +30,7 @@ func (g *glitches) note(err error) {
 	if g.isFailing != fails {
 		g.isFailing, g.inARow = fails, 0
 	}
-	if g.inARow++; g.inARow >= steadyResults {
+	if g.inARow++; g.inARow >= steadyPasses || fails && g.inARow >= steadyFailures {
 		g.recoveries = 0
 	}
 }
@@ -41,4 +41,11 @@ func (g *glitches) flaky() error {
 		return nil
 	}
 	return g.failure
+}
+
+// ForgetGlitches is for a backend whose check may have changed.
+func (p *Pool) ForgetGlitches(b *Backend) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	b.glitches = glitches{}
 }

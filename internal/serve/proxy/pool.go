@@ -160,9 +160,6 @@ func (p *Pool) Update(endpoints []Endpoint) {
 		if i >= 0 && b.weight != t.Weight {
 			p.changedAt = time.Now()
 		}
-		if !t.Checked {
-			b.glitches = glitches{}
-		}
 		b.name, b.holder, b.weight = t.Name, t.Holder, t.Weight
 		b.backup, b.checked, b.proven = t.Backup, t.Checked, b.proven && b.checked == t.Checked
 		next = append(next, b)

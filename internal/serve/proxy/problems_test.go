@@ -122,13 +122,13 @@ func TestOnlyBackups(t *testing.T) {
 func TestFlakyBackend(t *testing.T) {
 	results := map[rune]error{'x': errors.New("status 502"), 'r': check.ErrReplica}
 	for checks, want := range map[string][]string{
-		".x..xx....x.":            {"backend-flaky 502"},
-		".x.x.x..............":    {"backend-flaky 502"},
-		".x.x.x...............":   nil,
-		".x.x.x.xxxxxxxxxxxxxxx.": nil,
-		".xxxx...x.":              nil,
-		".x.x...............x.":   nil,
-		".r.r.r.":                 nil,
+		".x..xx....x.":          {"backend-flaky 502"},
+		".x.x.x..............":  {"backend-flaky 502"},
+		".x.x.x...............": nil,
+		".x.x.x.xxxxx.":         nil,
+		".xxxx...x.":            nil,
+		".x.x...............x.": nil,
+		".r.r.r.":               nil,
 	} {
 		t.Run(checks, func(t *testing.T) {
 			s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
@@ -138,7 +138,7 @@ func TestFlakyBackend(t *testing.T) {
 				s.pool.NoteCheck(s.pool.Backends()[0], time.Now(), results[result])
 			}
 			problemtest.Want(t, s.problems, want...)
-			s.pool.Update(endpoints(1, 1)) // a reload without a check
+			s.pool.ForgetGlitches(s.pool.Backends()[0])
 			problemtest.Want(t, s.problems)
 		})
 	}

@@ -67,3 +67,34 @@ func TestDoctorOnSlowNetwork(t *testing.T) {
 		return c.Hosts[0]
 	})
 }
+
+// TestEarlierActiveHostIsNotBlamed: the record of a host that died long ago still calls it active.
+func TestEarlierActiveHostIsNotBlamed(t *testing.T) {
+	oneActiveOf(t, 4, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].Kill()
+		time.Sleep(2 * time.Minute)
+		active := c.Hosts[1]
+		heal := c.Net.Block(func(from, to netip.Addr) bool { return from == active.Addr || to == active.Addr })
+		time.Sleep(30 * time.Second)
+		wantWords(t, whyText(t, c.Hosts[2]), "server-01 is dead",
+			"server-02 does not respond: a machine still answers for its virtual IP; the state of mysql-server is unknown")
+		heal()
+		return active
+	})
+}
+
+// TestLateFactsOfNewActiveHost: what a slow host has told as a standby does not prove that its takeover serves clients.
+func TestLateFactsOfNewActiveHost(t *testing.T) {
+	oneActiveWith(t, (*sim.Cluster).InCloud, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		third := c.Hosts[2]
+		c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+		c.Within(noticed, "up", findsState(t, third, availability.Up))
+		c.Cloud.Set(sim.CloudFaults{Down: true})
+		c.Hosts[0].Kill()
+		time.Sleep(3500 * time.Millisecond)
+		c.Holds(6*time.Second, "not up", func() string { return unless(standingOn(t, third).State != availability.Up, "it is up") })
+		c.Cloud.Set(sim.CloudFaults{})
+		c.Net.SetDelay(time.Millisecond, time.Millisecond)
+		return c.Hosts[1]
+	})
+}
