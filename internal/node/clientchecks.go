@@ -21,6 +21,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached, Refute: c.tester.Refute,
 		IsListenerDown: func(name string) bool { return c.IsListenerDown(name) }, WhyUnbound: c.whyUnbound,
 	})
+	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
 	c.Commands.Witnessed = c.tester.Witnessed
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)

@@ -15,6 +15,9 @@ import (
 // need a moment to follow the primary that the drain has made.
 const gateTime, gatePause = 3 * time.Second, 500 * time.Millisecond
 
+// doNotStop begins each refusal.
+const doNotStop = "DO NOT STOP THIS HOST: "
+
 // refuseStop adds a failed step for each service that needs this host, so that `drain && reboot`
 // ends here. Call it after the drain is stored: of two hosts that are drained at the same time,
 // at least one then sees the drain of the other.
@@ -51,15 +54,14 @@ func (c *Commands) assessSince(ctx context.Context, begin time.Time) doctor.Asse
 
 // refusalsOf returns why the own host must not stop, apart from what the steps of its drain say already.
 func refusalsOf(a doctor.Assessment, steps []control.Step) (refusals []control.Step) {
-	const refusal = "DO NOT STOP THIS HOST: "
 	for _, h := range a.Unasked(a.Own()) {
-		text := refusal + "could not ask " + h.Label() + " what its services need. Run this command again when it responds"
+		text := doNotStop + "could not ask " + h.Label() + " what its services need. Run this command again when it responds"
 		refusals = append(refusals, control.Step{Text: text, Failed: true})
 	}
 	for _, o := range a.Needing(a.Own()) {
 		saysSo := o.Outcome == roster.NoHost.String() && slices.Contains(steps, staysHere(o.Service))
 		if !saysSo {
-			text := refusal + "without it, " + o.Service + " " + o.Text
+			text := doNotStop + "without it, " + o.Service + " " + o.Text
 			refusals = append(refusals, control.Step{Alias: o.Service, Text: text, Failed: true})
 		}
 	}

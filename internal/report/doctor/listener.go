@@ -70,12 +70,14 @@ func (a Assessment) AliasesTesting(listener string) (all []string) {
 	return slices.Compact(all)
 }
 
-// lackingListeners adds the hosts of a service that lack a listener which another one has at its virtual IP.
+// lackingListeners adds the hosts of a service that lack a listener which another one has at its
+// virtual IP, or at all addresses if the client check of the service tests it.
 func (x *search) lackingListeners() {
-	servicesAt := map[netip.Addr]roster.Service{}
+	servicesAt, testedAt := map[netip.Addr]roster.Service{}, map[string]netip.Addr{}
 	for _, s := range x.Services {
 		for _, vip := range s.VirtualIPs() {
 			servicesAt[vip] = s
+			testedAt[s.Name] = cmp.Or(testedAt[s.Name], vip)
 		}
 	}
 	type place struct {
@@ -84,25 +86,49 @@ func (x *search) lackingListeners() {
 	}
 	compared := map[place]bool{}
 	for _, h := range x.telling() {
-		for _, l := range h.Facts.Listeners {
-			if s, isAtVIP := servicesAt[l.Listen.Addr()]; isAtVIP && !compared[place{l.Network, l.Listen}] {
-				compared[place{l.Network, l.Listen}] = true
-				x.compareListener(s, h, l)
+		for _, listener := range h.Facts.Listeners {
+			for _, l := range listener.atVIPs(testedAt) {
+				if s, isAtVIP := servicesAt[l.Listen.Addr()]; isAtVIP && !compared[place{l.Network, l.Listen}] {
+					compared[place{l.Network, l.Listen}] = true
+					x.compareListener(s, h, l)
+				}
 			}
 		}
 	}
 }
 
-// compareListener adds the hosts of a service that lack a listener of one of them.
+// atVIPs returns a listener at all addresses once for the virtual IP of each service that tests it, and any other one as it is.
+func (l Listener) atVIPs(vips map[string]netip.Addr) (all []Listener) {
+	if !l.Listen.Addr().IsUnspecified() {
+		return []Listener{l}
+	}
+	for _, alias := range l.TestedBy {
+		there := l
+		there.Listen = netip.AddrPortFrom(vips[alias], l.Listen.Port())
+		if l.isAt(there) {
+			all = append(all, there)
+		}
+	}
+	return all
+}
+
+// compareListener adds the hosts of a service that lack a listener of one of them. If the client
+// check tests that listener, such a standby is not ready.
 func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 	for _, c := range s.Candidates {
 		h := x.hosts[c.Address]
 		if h == nil || !h.tellsAllListeners(owner.Facts.Version) {
 			continue
 		}
-		if !slices.ContainsFunc(h.Facts.Listeners, func(own Listener) bool { return own.isAt(l) }) {
-			lack := problem.LackedListener{Alias: s.Name, Name: l.Name, Network: strings.ToUpper(l.Network), Listen: l.Listen.String(), Owner: owner.Label()}
-			x.add(problem.ListenerLacking.With(lack).At(h.Address))
+		if slices.ContainsFunc(h.Facts.Listeners, func(own Listener) bool { return own.isAt(l) }) {
+			continue
+		}
+		lack := problem.LackedListener{Alias: s.Name, Name: l.Name, Network: strings.ToUpper(l.Network), Listen: l.Listen.String(), Owner: owner.Label()}
+		x.add(problem.ListenerLacking.With(lack).At(h.Address))
+		f := x.found[len(x.found)-1]
+		f.isTested = slices.Contains(l.TestedBy, s.Name)
+		if f.isTested && c.Role == roster.Standby {
+			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: h.Address, alias: s.Name, keepsTurn: true})
 		}
 	}
 }

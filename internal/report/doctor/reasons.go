@@ -51,8 +51,9 @@ func (x *search) noteRemovals(s Service) {
 		return
 	}
 	for _, c := range s.Candidates {
-		if !c.IsAlive() && c.Since.After(lastLoss) {
-			lastLoss = c.Since
+		lost := cmp.Or(cmp.Or(x.hosts[c.Address], &Host{}).LastResponse(), c.Since)
+		if !c.IsAlive() && lost.After(lastLoss) {
+			lastLoss = lost
 		}
 	}
 	for _, c := range s.Candidates {

@@ -197,6 +197,13 @@ func (by service) endsForOneLook(next service) bool {
 	return by.end.Code == LinkDown && len(by.lapses) == 1 && next.by == by.by && next.from.Sub(by.to) < 2*lookDelay
 }
 
+// lacksBeginning reports whether an outage dates only from the news of a release. That host can have
+// failed earlier, and its journal is missing.
+func (s *story) lacksBeginning(o *outage) bool {
+	wasSeenToEnd := func(t *tenure) bool { return t.seen && !t.mayEndLater && t.node == o.reasons[0].Node && t.has(o.from) }
+	return o.reasons[0].Code == Unknown && slices.ContainsFunc(s.tenures, wasSeenToEnd)
+}
+
 // isUndelivered reports whether a host is active, and clients do not arrive there yet.
 func (s *story) isUndelivered() bool {
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.lasts() && t.active != nil && t.from.Equal(forever) })

@@ -296,6 +296,10 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 	if outages[len(outages)-1].lasts() {
 		before = "Before that, "
 	}
+	if p.lacksBeginning(o) && o.atMost { // neither end is known
+		p.say("%s%s was down around %s. For how long, and why, is in the missing journal of %s.", before, p.Alias, p.clock(o.to), p.name(o.reasons[0].Node))
+		return
+	}
 	for _, r := range p.outageIncident(o, nil).Reasons {
 		if !r.isLike(told) && r.Code != Unknown && len(reasons) < 2 {
 			reasons = append(reasons, cmp.Or(r.harm(), p.short(r)))

@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -230,5 +231,36 @@ func TestOutageOutlastsItsHost(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// TestDrainAwaitsClientCheck: only its takeover shows that a standby serves nobody. The reboot must not follow then.
+func TestDrainAwaitsClientCheck(t *testing.T) {
+	const refusal = "DO NOT STOP THIS HOST: the client-check of mysql-server has not succeeded at server-02"
+	for name, story := range map[string]struct {
+		hosts int
+		check string
+		way   sim.Way
+		want  string
+	}{
+		"it serves":             {3, goodCheck, sim.Open, "!DO NOT STOP"},
+		"it refuses":            {3, goodCheck, sim.Refused, refusal},
+		"one tester times out":  {2, goodCheck, sim.Dropped, refusal},
+		"the check is mistaken": {3, sim.WrongCheck, sim.Open, "!DO NOT STOP"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveOf(t, story.hosts, clientCheck(story.check), func(t *testing.T, c *sim.Cluster) *sim.Host {
+				time.Sleep(noticed)
+				blockAt(c, c.Hosts[1], story.way)
+				begin := time.Now()
+				wantWords(t, order(t, c.Hosts[0], control.Order{Action: "drain"}), "server-02 is active", story.want)
+				if took := time.Since(begin); took > noticed {
+					t.Errorf("the drain took %v", took)
+				}
+				c.World.SetWays(nil)
+				order(t, c.Hosts[0], control.Order{Action: "undrain"})
+				return c.Hosts[1]
+			})
+		})
 	}
 }

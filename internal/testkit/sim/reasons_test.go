@@ -179,3 +179,20 @@ func TestEqualFaultsAreOneLine(t *testing.T) {
 		wantWords(t, all[1].Text, "the check of 150 services fails on server-0")
 	})
 }
+
+// TestWrongHostRemoved: the standby has just died, and the operator removes the active host instead. Gossip finds the standby dead only later.
+func TestWrongHostRemoved(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		third := c.Hosts[2]
+		order(t, third, control.Order{Action: "drain"})
+		c.Hosts[1].Kill()
+		time.Sleep(4 * time.Second)
+		if err := third.Core().DeleteNodes(t.Context(), []string{"server-01"}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(30 * time.Second)
+		wantWords(t, whyText(t, third), "mrkmctl add-node 10.0.0.1")
+		order(t, third, control.Order{Action: "undrain"})
+		return third
+	})
+}
