@@ -130,7 +130,7 @@ func (n *Node) Run(ctx context.Context) error {
 		if n.next.Load() == nil {
 			stopRelaying()
 			if n.keeps() {
-				<-drained // until then, gossip and DNS continue, and the duties stay
+				n.awaitConnections(drained) // until then, gossip and DNS continue, and the duties stay
 			}
 		}
 		stop()

@@ -110,6 +110,24 @@ func (n *Node) proxyProblems() (all []problem.Problem) {
 	return append(all, lostAddresses(cfg, n.Proxies(), lacksAddress)...)
 }
 
+// awaitConnections waits until the connections of the closed listeners have ended. New clients still come, so that is a problem meanwhile.
+func (n *Node) awaitConnections(ended <-chan struct{}) {
+	closed := time.Now()
+	select {
+	case <-ended:
+		return
+	case <-time.After(time.Second): // a quick restart is no outage
+	}
+	cfg := n.config()
+	for _, l := range cfg.Proxies {
+		p := problem.ListenerClosing.With(problem.Listener{Listener: l.Name, Address: l.Listen.Addr()})
+		p.Alias, p.Since = cfg.AliasOfVIP(l.Listen.Addr()), closed
+		n.raised.Raise(p)
+	}
+	n.Look.Set()
+	<-ended
+}
+
 // lostAddresses returns the listeners whose address has left this host. Their sockets stay open, so nothing
 // else shows that. A virtual IP has problems of its own.
 func lostAddresses(cfg *config.Config, listeners []control.Proxy, lacks func(netip.Addr) bool) (all []problem.Problem) {

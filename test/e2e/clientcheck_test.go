@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -103,6 +104,28 @@ func TestClientCheckOfListener(t *testing.T) {
 			all[1].says(t, "Clients of web use this listener, and may have failed", "why", "front", "--since", "1h")
 		})
 	}
+}
+
+// TestListenerOfStoppingDaemon: with on-stop: keep, the daemon waits for an open connection, and clients still come.
+func TestListenerOfStoppingDaemon(t *testing.T) {
+	parallel(t)
+	l, all := clientCheckLabAt(t, "9000", "on-stop: keep\nproxy:\n  front: {listen: '"+vip+":9000', backends: ['127.0.0.1:"+vipPort+"'], drain-timeout: 120}\n")
+	at := net.JoinHostPort(vip, "9000")
+	var open net.Conn
+	must(t, inNetwork(l.bridge, func() (err error) {
+		open, err = net.Dial("tcp", at)
+		return err
+	}))
+	defer open.Close()
+	wait(t, "the listener has accepted that connection, and a later one", settle, func() string {
+		return either(ask(t.Context(), l.bridge, at) == "", "no answer")
+	})
+	must(t, all[0].daemon.cmd.Process.Signal(syscall.SIGTERM))
+	all[1].says(t, "the listener front on server-01 accepts no new clients", "status")
+	if host := ask(t.Context(), l.bridge, at); host != "" {
+		t.Errorf("%s serves a new client", host)
+	}
+	all[1].says(t, "the listener front on server-01 is down", "why", "front", "--since", "1h")
 }
 
 // TestBlockedGossip: a firewall on the active host drops only gossip. Clients are served, and no host says otherwise.

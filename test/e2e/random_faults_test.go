@@ -52,7 +52,7 @@ var mishapKinds = []mishapKind{
 	{name: "all hosts lose power", cause: loseAllPower, stopsDaemon: true, stopsHost: true, reach: reachesAllHosts, network: true, alone: true},
 	{name: "daemon is killed", cause: killAndStart, stopsDaemon: true, endsDaemon: true, reach: reachesHost, silent: true},
 	{name: "daemon is stopped", cause: stopAndStart, stopsDaemon: true, endsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
-	{name: "daemon restarts", cause: restartInPlace, silent: true},
+	{name: "daemon restarts", cause: restartInPlace, endsDaemon: true, silent: true},
 	{name: "daemon freezes", cause: freezeDaemon, stopsDaemon: true, reach: reachesHost, silent: true},
 	{name: "daemon starves", cause: starveDaemon, stopsDaemon: true, reach: reachesHost, silent: true},
 	{name: "network cuts a host off", cause: cutHostOff, reach: reachesHost, silent: true, network: true},

@@ -333,6 +333,11 @@ var (
 	ProxyHeaderLost = NoProxyHeader.If("the sender has sent it before", Row{
 		Remedy: "Let the load balancer at that address send the header again, as with send-proxy in HAProxy. If it is meant to send none, take it out of accept-proxy-from, and reload.",
 	})
+	ListenerClosing = Define[Listener](Row{
+		Code: "listener-closing", Kind: KindListener, Severity: Warning, Clients: AllClients,
+		Title: "the listener {listener} on {host} accepts no new clients", Reason: "its daemon stops, and waits for open connections",
+		Remedy: "That wait ends after drain-timeout at the latest. A restart by systemctl restart murakumo or murakumo -d restart hands the connections over instead.",
+	})
 	NoBalancer = Define[Failure](Row{
 		Code: "no-balancer", Kind: KindListener, Severity: Critical, Clients: AllClients,
 		Title: "the load balancer does not run on {host}", Reason: "{error}", Remedy: restart,
