@@ -22,6 +22,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 		IsListenerDown: func(name string) bool { return c.IsListenerDown(name) }, WhyUnbound: c.whyUnbound,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
+	c.Commands.ProvenChecks = c.observer.Proven
 	c.Commands.Witnessed = c.tester.Witnessed
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)

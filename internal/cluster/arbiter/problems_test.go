@@ -43,6 +43,9 @@ func TestVoterProblem(t *testing.T) {
 		}
 		time.Sleep(2 * reopenAfter)
 		problemtest.Want(t, a.Problems)
+		if file, err := os.Stat(blocker); err != nil || file.Size() < reservedBytes {
+			t.Errorf("the new file has no reserve: %v", err)
+		}
 		cancel()
 		if err := <-ended; err != nil {
 			t.Error(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	"golang.org/x/sys/unix"
 
 	"murakumo/internal/core/problem"
 )
@@ -17,7 +18,7 @@ import (
 const (
 	// reservedBytes is the room that a new file takes at once, so that a full disk stops no voter with a few leases.
 	reservedBytes = 256 << 10
-	// testBytes is more than a release and a takeover write.
+	// testBytes is more than the entries of a release and a takeover need.
 	testBytes = 16 << 10
 )
 
@@ -26,7 +27,7 @@ const (
 func (a *Arbiter) TestDisk() { a.suspectDisk.Set() }
 
 // testDisk sends the result of each test, until ctx is done. It repeats a failed test every second.
-// The voter does not wait for it: a broken disk can take long to fail.
+// The voter answers reads meanwhile: a broken disk can take long to fail.
 func (a *Arbiter) testDisk(ctx context.Context, db *database, results chan<- error) {
 	var again <-chan time.Time
 	for {
@@ -54,12 +55,15 @@ func (d *database) reserve() {
 		isSmall = tx.Size() < reservedBytes
 		return nil
 	})
-	if isSmall {
+	var fs unix.Statfs_t // the last space of a disk is for the state file, too
+	hasSpace := unix.Statfs(d.db.Path(), &fs) == nil && fs.Bavail*uint64(fs.Bsize) >= 16*reservedBytes
+	if isSmall && hasSpace {
 		_ = d.makeRoom(reservedBytes)
 	}
 }
 
 // makeRoom stores a value of a size, and deletes it. The file keeps these pages for later writes.
+// The size of the snapshot comes on top, because a write of the voter can copy that.
 // All releases ignore the value, if a crash leaves it behind.
 func (d *database) makeRoom(size int) (err error) {
 	defer func() { // bbolt panics on some damaged files
@@ -73,7 +77,8 @@ func (d *database) makeRoom(size int) (err error) {
 		if err != nil {
 			return err
 		}
-		return b.Put(name, make([]byte, size))
+		snapshot := tx.Bucket(stateBucket).Get([]byte("snapshot"))
+		return b.Put(name, make([]byte, size+len(snapshot)))
 	})
 	if err != nil {
 		return err

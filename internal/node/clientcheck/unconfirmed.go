@@ -3,13 +3,14 @@ package clientcheck
 import (
 	"context"
 	"net/netip"
+	"slices"
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/roster"
 )
 
-// UnconfirmedRequest returns the services of a host whose client checks should succeed there, and
-// do not. Each has the error of a test, or "" while no test has ended.
+// UnconfirmedRequest returns the services that are active on a host, and whose client checks do not
+// succeed there. Each has the error of a test, or "" while no test has ended.
 var UnconfirmedRequest = call.Declare[call.Nothing, map[string]string]("unconfirmed", call.Relayable)
 
 // HandleUnconfirmed is the handler of [UnconfirmedRequest].
@@ -17,18 +18,30 @@ func (o *Observer) HandleUnconfirmed(context.Context, netip.Addr, call.Nothing) 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := map[string]string{}
-	for alias, c := range o.checks {
-		isProven := recall(o.State, c).proven == c.fingerprint
-		if !isProven || o.expectation(roster.ServiceOf(o.View(), alias, nil)) == elsewhere {
+	for alias := range o.checks {
+		if own, _ := roster.ServiceOf(o.View(), alias, nil).Candidate(o.View().Self()); !own.HasDuty() {
 			continue
 		}
-		if w := o.watches[alias]; w == nil { // it has just taken over
+		if w := o.watches[alias]; w == nil { // it has just taken over, or waits for its cloud
 			all[alias] = ""
 		} else if failure, awaits := w.awaitsSuccess(); awaits {
 			all[alias] = failure
 		}
 	}
 	return all
+}
+
+// Proven returns the aliases whose client checks have succeeded once, as far as this host knows, sorted.
+func (o *Observer) Proven() (aliases []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for alias, c := range o.checks {
+		if recall(o.State, c).proven == c.fingerprint {
+			aliases = append(aliases, alias)
+		}
+	}
+	slices.Sort(aliases)
+	return aliases
 }
 
 // awaitsSuccess reports whether no test succeeds, unless all hosts that have replied refuse to test.

@@ -55,6 +55,8 @@ type Options struct {
 	Parts func() []problem.Problem
 	// GoneStatics returns the checked static names that have lost their last address.
 	GoneStatics func() []problem.Problem
+	// ProvenChecks returns the aliases whose client checks are known to be right.
+	ProvenChecks func() []string
 	// Witnessed returns [doctor.Facts.Witnessed].
 	Witnessed func() []availability.Witnessed
 	// Listeners returns those of the load balancer; nil: there is none.

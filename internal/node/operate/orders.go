@@ -167,10 +167,9 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 	}
 	switch o.Action {
 	case control.Drain:
-		served := c.testedDuties()
 		steps, err := c.drainNode(ctx, o, user, details)
 		if err == nil && o.Alias == "" {
-			steps = c.refuseStop(ctx, append(steps, c.confirmByClients(ctx, served)...))
+			steps = c.refuseStop(ctx, append(steps, c.confirmByClients(ctx)...))
 		}
 		return steps, err
 	case control.Undrain:

@@ -48,7 +48,7 @@ const (
 	maxLoss   = 0.1
 )
 
-// isMany reports whether more requests have had a fate than chance explains.
+// isMany reports whether a number of late or lost requests is above the tolerated share.
 func (l Link) isMany(count int) bool { return float64(count) > maxLoss*float64(l.Sent) }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

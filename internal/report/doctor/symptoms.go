@@ -72,8 +72,8 @@ func (f *fault) mayBeForAnyService() bool {
 // failsAtAddress reports whether a fault is of the resolver, or lets a listener turn clients away, at the host and virtual IP that a check tests.
 func (x *search) failsAtAddress(f, check *fault) bool {
 	facts := cmp.Or(x.hosts[check.Host], &Host{}).Facts
-	if f.isTested {
-		return f.Alias == check.Alias && slices.Contains(f.hosts, check.Host)
+	if f.isTested { // an answer is from another program
+		return f.Alias == check.Alias && slices.Contains(f.hosts, check.Host) && !problem.AnswersWithError.In(check.Faults)
 	}
 	refusesTesters := f.Code == problem.LockedOut.Code && strings.Contains(check.Arguments["detail"], "REFUSED")
 	if availability.IsOfResolver(f.Problem) || refusesTesters {

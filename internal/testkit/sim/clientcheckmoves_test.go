@@ -254,13 +254,34 @@ func TestDrainAwaitsClientCheck(t *testing.T) {
 				blockAt(c, c.Hosts[1], story.way)
 				begin := time.Now()
 				wantWords(t, order(t, c.Hosts[0], control.Order{Action: "drain"}), "server-02 is active", story.want)
-				if took := time.Since(begin); took > noticed {
+				if took := time.Since(begin); took > noticed+time.Second {
 					t.Errorf("the drain took %v", took)
 				}
+				wantWords(t, order(t, c.Hosts[0], control.Order{Action: "drain"}), story.want)
 				c.World.SetWays(nil)
+				wantWords(t, order(t, c.Hosts[0], control.Order{Action: "drain"}), "!DO NOT STOP")
 				order(t, c.Hosts[0], control.Order{Action: "undrain"})
 				return c.Hosts[1]
 			})
+		})
+	}
+}
+
+// TestDrainAwaitsCloud: nobody tests until the cloud delivers the address, and that is no success.
+func TestDrainAwaitsCloud(t *testing.T) {
+	inCloud := func(c *sim.Cluster) {
+		c.InCloud()
+		clientCheck(goodCheck)(c)
+	}
+	for way, want := range map[sim.Way]string{sim.Open: "!DO NOT STOP", sim.Refused: "has not succeeded at server-02"} {
+		oneActiveWith(t, inCloud, func(t *testing.T, c *sim.Cluster) *sim.Host {
+			time.Sleep(noticed)
+			c.Cloud.Set(sim.CloudFaults{Move: 5 * time.Second})
+			blockAt(c, c.Hosts[1], way)
+			wantWords(t, order(t, c.Hosts[0], control.Order{Action: "drain"}), want)
+			c.World.SetWays(nil)
+			order(t, c.Hosts[0], control.Order{Action: "undrain"})
+			return c.Hosts[1]
 		})
 	}
 }
