@@ -15,7 +15,7 @@ var (
 	Unreached = Define[Tests](Row{
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "the client-check of {alias} fails at {host}", Reason: "{detail}",
-		Remedy: "Look whether the service hangs or does not listen at the tested address, at the firewall of {host}, at the route there, and for another machine with that address. " +
+		Remedy: "Look whether the service hangs or does not listen at the tested address, at its log, at the firewall of {host}, at the route there, and for another machine with that address. " +
 			"If clients still get through, look for a rule against the standbys, as by fail2ban. A client-check causes no failover.",
 		TryMove: true,
 	})
