@@ -23,7 +23,7 @@ const (
 )
 
 // TestDisk makes the voter of this host try a write. It does not block. Call it when another write
-// to its disk has failed: only the voter can tell whether its file has room left.
+// to its disk has failed: the file of the voter may still have room.
 func (a *Arbiter) TestDisk() { a.suspectDisk.Set() }
 
 // testDisk sends the result of each test, until ctx is done. It repeats a failed test every second.

@@ -268,8 +268,8 @@ var (
 	BackendFlaky = Define[Backend](Row{
 		Code: "backend-flaky", Kind: KindListener, Severity: Warning, Spread: Shared, MayHarm: true, EndsLate: true,
 		Title: "the backend {backend} of the listener {listener} on {host} fails its check now and then", Reason: "{detail}",
-		Remedy: "It gets clients in between, and may fail some of them. Look for that error in its log, and at its load; to keep clients away, give it weight 0 and reload. " +
-			"This warning ends when 15 checks in a row have passed.",
+		Remedy: "It gets clients in between, and may fail some of them. Look for that error in its log, and at its load; to keep clients away, give it weight 0 on each host, and reload. " +
+			"This warning ends then, or when 15 checks in a row have passed.",
 	})
 	BackendUnresolved = Define[Backend](Row{
 		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 5 * time.Second,

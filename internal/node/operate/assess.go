@@ -122,6 +122,12 @@ func (c *Commands) isDeaf(o catalog.Owner) bool {
 	return o != c.View().Self() && c.Gossip.Hears(o) && !c.Gossip.Life(o).HearsUs && c.Peers.ServesRequests(o)
 }
 
+// missesHeartbeats reports whether this host has had heartbeats from another one, and expects them in vain.
+func (c *Commands) missesHeartbeats(host catalog.Owner) bool {
+	life := c.Gossip.Life(host)
+	return !life.Far && !life.Last.IsZero() && !c.Gossip.Hears(host)
+}
+
 // present returns the hosts that should respond, as many as can measure at once.
 func (c *Commands) present() []roster.Host {
 	all := slices.DeleteFunc(roster.Hosts(c.View(), nil), roster.Host.IsGone)

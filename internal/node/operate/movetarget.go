@@ -53,8 +53,7 @@ func (c *Commands) whyLost(ctx context.Context, w *targetWatch) string {
 
 // isMute reports whether this host misses another one, and gets no response through others either.
 func (c *Commands) isMute(ctx context.Context, host roster.Host) bool {
-	life := c.Gossip.Life(host.Address)
-	isMissed := host.IsSilent() || !life.Far && !life.Last.IsZero() && !c.Gossip.Hears(host.Address)
+	isMissed := host.IsSilent() || c.missesHeartbeats(host.Address)
 	return isMissed && !c.responds(ctx, host.Address, factsTimeout) && ctx.Err() == nil
 }
 

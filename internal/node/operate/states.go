@@ -187,7 +187,7 @@ func (c *Commands) ownServices() (all []roster.Service) {
 	}
 	view, listed := c.View(), map[string]bool{}
 	for _, alias := range c.Config().Published() {
-		s := roster.ServiceOf(view, alias.Name, nil)
+		s := c.withReplacedSilent(roster.ServiceOf(view, alias.Name, nil))
 		_, publishes := s.Candidate(view.Self())
 		isTaken := len(s.Candidates) == 0 && len(s.Ignored) > 0 && c.names.wasServed(s.Name)
 		if (publishes || isTaken) && !listed[s.Name] {
@@ -195,6 +195,17 @@ func (c *Commands) ownServices() (all []roster.Service) {
 		}
 	}
 	return all
+}
+
+// withReplacedSilent marks the hosts that were replaced because their heartbeats have ended. If the next host
+// goes, too, the table calls such a host active again, until gossip finds it dead.
+func (c *Commands) withReplacedSilent(s roster.Service) roster.Service {
+	for i, host := range s.Candidates {
+		if !host.Own && host.Serves() && !s.IsLastActive(host) && c.missesHeartbeats(host.Address) {
+			s.Candidates[i].Contact = roster.Silent
+		}
+	}
+	return s
 }
 
 // localSubjects returns the listeners, the checked static names and the resolver of this host.

@@ -98,3 +98,21 @@ func TestLateFactsOfNewActiveHost(t *testing.T) {
 		return c.Hosts[1]
 	})
 }
+
+// TestSecondHostGoesBeforeFirstIsDead: the record of the first host is the only active one again, until gossip finds it dead.
+func TestSecondHostGoesBeforeFirstIsDead(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		third := c.Hosts[2]
+		order(t, third, control.Order{Action: "drain"})
+		c.Hosts[0].Kill()
+		time.Sleep(5 * time.Second)
+		c.Hosts[1].Shutdown()
+		stopped := time.Now()
+		time.Sleep(30 * time.Second)
+		if got := standingOn(t, third); got.State != availability.Down || got.Since.Sub(stopped).Abs() > time.Second {
+			t.Errorf("%v since %v, and the last host has stopped at %v", got.State, got.Since, stopped)
+		}
+		order(t, third, control.Order{Action: "undrain"})
+		return third
+	})
+}
