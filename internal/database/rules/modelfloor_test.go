@@ -102,6 +102,7 @@ func TestModelWithFloors(t *testing.T) {
 		21526389412,                           // a filter on the former primary, which a replica without its daemon still follows
 		22573503609,                           // the only host that may confirm was removed from the table
 		22567632036,                           // a host is two promotions behind, and many more have failed
+		17202117042,                           // a takeover fetches from a promotion that a recovered arbiter has forgotten
 	})
 	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), skippedHistories(t)
 	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,

@@ -185,6 +185,7 @@ func (s *step) fetchOrPromote() {
 		s.deferToNewestHost(fmt.Errorf(diverged, best.Host))
 	default:
 		s.Data.ReplicationHalted = false
+		s.recordSource(best)
 		s.emit(Fetch{TaskID: s.startTask(Fetching), Own: own, From: best})
 	}
 }

@@ -64,6 +64,18 @@ func (s *step) recordPromotion(h database.History) {
 	}
 }
 
+// recordSource records the promotions through which a fetch leads, which can break off at each of them.
+// A recovered arbiter may have forgotten them, and then only the source vouches for them.
+func (s *step) recordSource(from database.Source) {
+	if !from.KnowsLineage || s.Data.Watermark.Lineage.isZero() {
+		return
+	}
+	for h := from.History; h.Timeline > s.Data.History.Timeline && len(h.Forks) > 0; {
+		s.recordPromotion(h)
+		h = database.History{Position: h.LastFork(), Forks: h.Forks[:len(h.Forks)-1]}
+	}
+}
+
 // recordPrimary records the promotion of the primary, and makes its position the catch-up target.
 func (s *step) recordPrimary(from database.Source) {
 	s.recordPromotion(from.History)
