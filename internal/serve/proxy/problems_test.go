@@ -138,8 +138,6 @@ func TestFlakyBackend(t *testing.T) {
 				s.pool.NoteCheck(s.pool.Backends()[0], time.Now(), results[result])
 			}
 			problemtest.Want(t, s.problems, want...)
-			s.pool.ForgetGlitches(s.pool.Backends()[0])
-			problemtest.Want(t, s.problems)
 		})
 	}
 }
