@@ -170,3 +170,8 @@ type (
 		Count, Line int
 	}
 )
+
+// EndsVote reports whether the problem says that the voter of its host does not vote.
+func (r Row) EndsVote() bool {
+	return r.Code == VoterFails.Code || r.Code == VoterDamaged.Code || r.Code == VoterMissing.Code
+}

@@ -176,11 +176,12 @@ type effect struct {
 	harms availability.Subject // whose clients notice it; zero: nobody's
 	// keepsTurn reports that only reports have this doubt, and failovers ignore it.
 	keepsTurn bool
+	endsVote  bool // see [problem.Row.EndsVote]
 }
 
 func (x *search) add(all ...problem.Problem) {
 	for _, p := range all {
-		f := &fault{Problem: p, effects: []effect{{Effect: p.Effect, host: p.Host, alias: p.Alias}}}
+		f := &fault{Problem: p, effects: []effect{{Effect: p.Effect, host: p.Host, alias: p.Alias, endsVote: p.EndsVote()}}}
 		if p.Only != nil {
 			f.effects, f.Explains = nil, nil
 			for _, alias := range p.Only {

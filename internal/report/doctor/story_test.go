@@ -30,6 +30,7 @@ import (
 //	drained HOST …                its last records say so
 //	refuses HOST …                its machine refuses connections to the gossip port
 //	untold HOST …                 it was not asked
+//	voteless HOST …               its daemon runs, and does not vote
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name, since a time of day
 //	facts HOST JSON               more facts, or all that an earlier release sends
@@ -120,6 +121,10 @@ func (s *story) read(line string) {
 		each(func(h *Host) { h.Machine = Refuses })
 	case "untold":
 		each(func(h *Host) { h.Untold = &problem.NotAsked })
+	case "voteless":
+		each(func(h *Host) {
+			s.Voting = slices.DeleteFunc(slices.Clone(s.Voting), func(a netip.Addr) bool { return a == h.Address })
+		})
 	case "drained":
 		each(func(h *Host) { h.AllDrained = true })
 	case "own":

@@ -66,12 +66,11 @@ func (x *search) blameVoters(service string) {
 
 // silences reports whether a voter does not vote because of the fault. A drain stops no voter.
 func (f *fault) silences(voter netip.Addr) bool {
-	switch f.Code {
-	case problem.VoterAbsent.Code:
+	if f.Code == problem.VoterAbsent.Code {
 		return slices.Contains(f.Peers, voter)
-	case problem.VoterFails.Code, problem.VoterDamaged.Code, problem.VoterMissing.Code:
-		return f.Host == voter
 	}
-	stopsHost := func(e effect) bool { return e.Effect == problem.Stops && e.host == voter && e.alias == "" }
-	return f.Kind != problem.KindHeld && slices.ContainsFunc(f.effects, stopsHost)
+	return f.Kind != problem.KindHeld && slices.ContainsFunc(f.effects, func(e effect) bool {
+		stopsHost := e.Effect == problem.Stops && e.alias == ""
+		return e.host == voter && (stopsHost || e.endsVote)
+	})
 }

@@ -33,6 +33,8 @@ type trouble struct {
 	told        bool      // an outage has it
 	replaced    bool      // its problem went on with other faults, or in another manner
 	whole       *span     // of its problem, with the troubles that it has replaced or that replace it
+	// consequences are the troubles that are left out because they follow from this one.
+	consequences []*trouble
 }
 
 // troubles returns them, the oldest first. One that follows from another is left out.
@@ -51,7 +53,15 @@ func (t *timeline) troubles(stories []*story) (all []*trouble) {
 			causes[code] = append(causes[code], p)
 		}
 	}
-	own := selected(raised, func(p *trouble) bool { return !slices.ContainsFunc(causes[p.Code], p.followsFrom) })
+	var own []*trouble
+	for _, p := range raised {
+		if i := slices.IndexFunc(causes[p.Code], p.followsFrom); i >= 0 {
+			cause := causes[p.Code][i]
+			cause.consequences = append(cause.consequences, p)
+		} else {
+			own = append(own, p)
+		}
+	}
 	t.centrePaths(own)
 	all = t.joinTroubles(own, lookInterval)
 	for _, p := range all {
@@ -89,6 +99,7 @@ func (t *timeline) joinTroubles(troubles []*trouble, pause time.Duration) (all [
 			same.again = p.again
 			same.replaced = p.replaced
 		}
+		same.consequences = append(same.consequences, p.consequences...)
 		same.resolved = latest(same.resolved, p.resolved)
 		if same.span = same.join(p.span); p.Code != "" {
 			same.hosts, same.Peers = union(same.hosts, p.hosts), union(same.Peers, p.Peers)

@@ -217,7 +217,7 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		case ownView, repeats:
 		case same >= 0 && in.Reasons[same].Code != Meanwhile:
 			in.Reasons[same].again = cmp.Or(in.Reasons[same].again, p.again)
-		case p.Code == problem.NoVoters.Code && nameVoters(in.Reasons, p):
+		case p.Code == problem.NoVoters.Code && s.blameQuorum(in, p):
 		case p.Code == problem.Undelivered.Code && in.hasReason(CloudDeclined):
 		default:
 			why := Reason{Code: Meanwhile, Time: p.from, Node: p.hosts[0], Detail: p.text, again: p.again}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"murakumo/internal/core/cause"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
 
@@ -226,37 +225,6 @@ func (s *story) addErrorsOf(host netip.Addr, wait *Reason) bool {
 		wait.Detail = wait.errors.longest()
 	}
 	return failed != nil
-}
-
-// nameVoters adds the missing voters to the waits for the lease of the hosts that lacked a quorum.
-// It reports whether there was such a wait.
-func nameVoters(reasons []Reason, noQuorum *trouble) (named bool) {
-	for i, r := range reasons {
-		if r.Code == waitLease && slices.Contains(noQuorum.hosts, r.Node) && len(noQuorum.Peers) > 0 {
-			reasons[i].Hosts, named = noQuorum.peersOn(r.Node), true
-		}
-	}
-	return named
-}
-
-// peersOn returns the peers that one host has named. Hosts that are cut off from each other miss different voters.
-func (p *trouble) peersOn(host netip.Addr) (peers []netip.Addr) {
-	for _, e := range selected(p.events, func(e *Event) bool { return e.Node == host }) {
-		peers = union(peers, e.Entry.Problem().Peers)
-	}
-	if len(peers) == 0 { // a return of the trouble adds no events
-		return p.Peers
-	}
-	return peers
-}
-
-// costsQuorum reports whether a trouble is of a voter whose vote was lacking during an outage.
-func (s *story) costsQuorum(p *trouble, in *Incident, all []*trouble) bool {
-	isOfVoter := p.Code == problem.VoterFails.Code || p.Code == problem.VoterDamaged.Code
-	lacksIt := func(o *trouble) bool {
-		return o.Code == problem.NoVoters.Code && slices.Contains(o.Peers, p.hosts[0]) && s.hinders(o, in)
-	}
-	return isOfVoter && p.touches(in.span) && slices.ContainsFunc(all, lacksIt)
 }
 
 // wayOut returns how to end an outage that lasts because of a reason, or "".
