@@ -225,7 +225,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	})
 	duties.InheritUnits(cfg)
 	checks := &health.Checks{Options: health.Options{
-		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(),
+		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(), Turned: wake.New(),
 	}}
 	checks.Apply(cfg, kept)
 	duties.Apply(cfg)
@@ -305,6 +305,9 @@ func (c *Core) allParts() []part {
 	}
 	if c.leases.Arbiter != nil {
 		parts = append(parts, part{in: serves, run: c.leases.Arbiter.Run, problems: c.leases.Arbiter.Problems})
+	}
+	if !c.Simulated && systemd.Runs() {
+		parts = append(parts, part{in: looks, run: func(ctx context.Context) error { return c.health.WatchEndings(ctx, c.config) }})
 	}
 	if c.output != nil {
 		parts = append(parts, part{problems: c.output.Problems})

@@ -47,6 +47,8 @@
 // Package judge compares status and why --since with what the clients got, in TestRandomFaults and TestCombinations.
 // TestPostgresLocked has clients that wait for a lock.
 //
+// TestEndedServer has an nginx that Murakumo only checks, and that crashes or fails to restart.
+//
 // TestRedisLoadsCopy and TestRedisSlowCommand guard the last copy of a Redis. TestServerUnits has servers that fail and stop under
 // systemd, TestOldCopies a MariaDB that is cut off again and again, and TestReadsAvoidSlowLink a replica that receives too little.
 //

@@ -15,9 +15,11 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/host/systemd"
 	"murakumo/internal/host/vip"
 	"murakumo/internal/lib/ports"
 	"murakumo/internal/lib/task"
+	"murakumo/internal/lib/wake"
 	"murakumo/internal/node/publish"
 	"murakumo/internal/report/control"
 )
@@ -31,22 +33,25 @@ type Options struct {
 	Probe  func(config.HealthCheck) check.Probe
 	Act    func(t failover.Transition, why string, command config.Command)
 	Starts failover.Starts
+	// Turned is set when a check begins or ceases to pass, or to find its port closed.
+	Turned wake.Signal
 }
 
 // Checks are the health checks of this node.
 type Checks struct {
 	Options
 	task.Group[*healthCheck]
-	users portUsers
+	users   portUsers
+	endings atomic.Pointer[map[sighting]systemd.Unit]
 }
 
 type healthCheck struct {
 	*failover.HealthDriver
-	cfg  atomic.Pointer[config.HealthCheck] // the present one
-	push atomic.Pointer[check.Push]         // takes the reports of applications; nil: it has a probe
-	last atomic.Pointer[control.CheckResult]
-	good atomic.Pointer[time.Time]      // when the last successful one began
-	at   atomic.Pointer[netip.AddrPort] // where the last one connected that failed there
+	cfg    atomic.Pointer[config.HealthCheck] // the present one
+	push   atomic.Pointer[check.Push]         // takes the reports of applications; nil: it has a probe
+	last   atomic.Pointer[control.CheckResult]
+	good   atomic.Pointer[time.Time] // when the last successful one began
+	failed atomic.Pointer[failedAt]  // the error of the last one, if it has an address
 }
 
 // Apply ends, changes and adds checks as another configuration wants. At a start, kept is what the last run left.
@@ -138,7 +143,7 @@ func Probes(view func() *catalog.View, cfg func() *config.Config) func(config.He
 				return to
 			}))
 			if at := last.Load(); err != nil && at != nil {
-				return failedAt{err, *at}
+				return &failedAt{err, *at}
 			}
 			return err
 		}

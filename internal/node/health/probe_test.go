@@ -85,7 +85,7 @@ func TestFailureHasItsOwnPort(t *testing.T) {
 			t.Fatal(err)
 		}
 		err = probes(config.HealthCheck{Name: "web", Script: script})(t.Context())
-		if _, hasPort := errors.AsType[failedAt](err); err == nil || hasPort != want {
+		if _, hasPort := errors.AsType[*failedAt](err); err == nil || hasPort != want {
 			t.Errorf("%s: %v, with a port: %t", text, err, hasPort)
 		}
 	}

@@ -34,15 +34,16 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		if push != nil { // most of the time went into waiting for the report
 			begin, took = time.Now(), 0
 		}
-		if failed := (failedAt{}); errors.As(err, &failed) {
-			h.at.Store(&failed.at)
-		} else {
-			h.at.Store(nil)
-		}
 		result := resultOf(cfg.Name, begin, took, err)
+		failed, _ := errors.AsType[*failedAt](err)
+		closedBefore, before := h.failed.Swap(failed).closedPort(), h.last.Swap(&result)
+		passedBefore := before != nil && before.Succeeded()
 		// An application that reports a failure has worked until now.
-		if before := h.last.Swap(&result); result.Succeeded() || reported && before != nil && before.Succeeded() {
+		if result.Succeeded() || reported && passedBefore {
 			h.good.Store(&begin)
+		}
+		if result.Succeeded() != passedBefore || failed.closedPort() != closedBefore {
+			c.Turned.Set()
 		}
 		if errors.Is(err, check.ErrUnknown) {
 			return failover.Unknown{Err: err}

@@ -20,6 +20,13 @@ func (s *story) errorsOf(failed *Event) []*Event {
 	return append([]*Event{failed}, selected(during(s.events, failing), isLater)...)
 }
 
+// completes reports whether an entry only adds a remark to the first error of a check, such as how
+// its server has ended. A failover does not wait for that. Much later, it can be about another fault.
+func (e *Event) completes(first *Event) bool {
+	hasRemark := strings.HasPrefix(e.Entry.Error, withoutStop(first.Entry.Error)+" (")
+	return hasRemark && e.Time.Sub(first.Time) <= 2*lookInterval
+}
+
 // checkErrors are the errors that a failed check had in a span.
 type checkErrors struct {
 	// first is that at the beginning, and other the one that lasted longest among the rest; "": there is none.
@@ -35,8 +42,6 @@ func (c checkErrors) text() string {
 		return c.first
 	case c.isMostlyFirst:
 		return withoutStop(c.first) + "; at times: " + c.other
-	case strings.HasPrefix(c.other, withoutStop(c.first)+" ("): // it only has a remark
-		return c.other
 	}
 	return "at first: " + withoutStop(c.first) + "; later: " + c.other
 }
@@ -55,6 +60,11 @@ func (r Reason) errorKey() string { return journal.ErrorKey(cmp.Or(r.errors.long
 // errorsDuring returns the errors that a failed check had in a span.
 func (s *story) errorsDuring(failed *Event, when span) (c checkErrors) {
 	errs := s.errorsOf(failed)
+	if len(errs) > 1 && errs[1].completes(failed) {
+		completed := *failed
+		completed.Entry.Error = errs[1].Entry.Error
+		errs[0] = &completed
+	}
 	lengths, longest := map[string]time.Duration{}, time.Duration(0)
 	for i, e := range errs {
 		found, key := span{e.Time, forever}, journal.ErrorKey(e.Entry.Error)
@@ -101,8 +111,10 @@ func (s *story) failureBehind(r Reason, o *outage) *Event {
 // That can be after the outage.
 func (s *story) secondError(o *outage) *Event {
 	if failed := s.failureBehind(o.reasons[0], o); failed != nil {
-		if errs := s.errorsOf(failed); len(errs) > 1 {
-			return errs[1]
+		for i, e := range s.errorsOf(failed)[1:] {
+			if i > 0 || !e.completes(failed) {
+				return e
+			}
 		}
 	}
 	return nil
