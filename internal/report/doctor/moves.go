@@ -33,10 +33,7 @@ func (x *search) adviseMoves(services []Service) {
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
 			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
-			mayBeLocal := problem.AnswersWithError.In(f.Faults) || problem.ListensElsewhere.In(f.Faults)
-			if mayBeLocal && !x.isReplicated(f) {
-				f.Besides = strings.TrimSpace(f.Besides + " " + x.moveAdvice(f))
-			}
+			f.Besides = strings.TrimSpace(f.Besides + " " + x.moveAfterAnswer(f))
 		}
 	}
 }
@@ -76,10 +73,17 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 	f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 }
 
-// isReplicated reports whether a fault is of a database. Its replicas have the same users and tables, so they would give the same answer.
-func (x *search) isReplicated(f *fault) bool {
-	_, found := cmp.Or(x.hosts[f.Host], &Host{}).Facts.Standings[f.Alias]
-	return found
+// moveAfterAnswer returns the advice of a move for a server that runs, and is not as its client check expects, or "".
+func (x *search) moveAfterAnswer(f *fault) string {
+	_, isDatabase := cmp.Or(x.hosts[f.Host], &Host{}).Facts.Standings[f.Alias]
+	answers := problem.AnswersWithError.In(f.Faults)
+	switch {
+	case isDatabase && answers && !x.hasFollowed(f): // replicas have the same users and tables
+		return "A replica helps only if the error is about the files, settings or resources of this host. " + x.moveAdvice(f)
+	case answers, !isDatabase && problem.ListensElsewhere.In(f.Faults):
+		return x.moveAdvice(f)
+	}
+	return ""
 }
 
 // harmOn returns the worst that clients would meet on another host: a problem of their service, of a

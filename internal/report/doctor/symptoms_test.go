@@ -111,7 +111,7 @@ func TestRefusedFileBesideOutage(t *testing.T) {
 	}
 }
 
-// TestMoveAfterErrorAnswer: another host may have another release, but a replica has the same users and tables.
+// TestMoveAfterErrorAnswer: another host may have another release, but a replica has only other files.
 func TestMoveAfterErrorAnswer(t *testing.T) {
 	for alias, host := range map[string]string{"shop": "web-1", "db": "db-1"} {
 		s := newStory(t)
@@ -119,7 +119,8 @@ func TestMoveAfterErrorAnswer(t *testing.T) {
 		failure := problem.Unreached.With(problem.Tests{Alias: alias}).Because(problem.AnswersWithError.With(problem.None{}))
 		s.host(host).Facts.Problems = []problem.Problem{failure}
 		s.outcome()
-		if remedy := Assess(s.Cluster).Verdict().Causes[0].Remedy; strings.Contains(remedy, "mrkmctl move") != (alias == "shop") {
+		remedy := Assess(s.Cluster).Verdict().Causes[0].Remedy
+		if !strings.HasSuffix(remedy, "mrkmctl move "+alias) || strings.Contains(remedy, "helps only if") != (alias == "db") {
 			t.Errorf("%s: %s", alias, remedy)
 		}
 	}

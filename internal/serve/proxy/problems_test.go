@@ -372,3 +372,23 @@ func TestBackendAcceptsAgain(t *testing.T) {
 		}
 	}
 }
+
+// Two backends were stopped for a deployment, and the last one sheds its load.
+func TestLastBackendMayBeOverloaded(t *testing.T) {
+	busy := errors.New("status 503")
+	for failures, want := range map[[3]error]bool{
+		{syscall.ECONNREFUSED, syscall.ECONNREFUSED, busy}: true,
+		{busy, busy, busy}:                 false,
+		{busy, busy, syscall.ECONNREFUSED}: false,
+	} {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1, 1, 1))
+		for i, b := range s.pool.Backends() {
+			s.pool.SetHealth(b, failures[i])
+		}
+		if got := s.problems()[0].Words("a", "").Remedy; strings.Contains(got, "start the backends that refuse") != want {
+			t.Errorf("%v: the advice is %q", failures, got)
+		}
+	}
+}

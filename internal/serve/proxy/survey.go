@@ -216,7 +216,7 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 			first = a
 		}
 	}
-	repair := first.repair
+	repair := first.repair + othersToStart(absent, first)
 	if i := slices.IndexFunc(absent, func(a absence) bool { return a.cause == recovers }); i >= 0 && first.cause != recovers {
 		repair = absent[i].repair + " " + repair
 	}
@@ -232,6 +232,16 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 		p.Manner = v.manner()
 	}
 	return p
+}
+
+// othersToStart returns what to add to the repair of the last backend if that still runs, and others
+// are stopped: it may only fail under their load.
+func othersToStart(absent []absence, last absence) string {
+	refuses := func(a absence) bool { return !a.isBackup && errors.Is(a.failure, syscall.ECONNREFUSED) }
+	if last.cause != failsChecks || isUnconnected(last.failure) || !slices.ContainsFunc(absent, refuses) {
+		return ""
+	}
+	return " It may also be overloaded: start the backends that refuse connections."
 }
 
 // allFull returns a problem if each backend that gets clients is full.
