@@ -71,7 +71,7 @@ func TestHostsFileEmptied(t *testing.T) {
 		h, _ := n.History(t.Context(), "server-01", begin)
 		return h.Text()
 	}, path+" has lost 2 of 2 names: m1, m2")
-	const missed = "clients ask server-01 for names that "
+	const missed = "queries come to server-01 for names that "
 	awaitText(t, func() string { return explanation(t, n, "server-01") }, "!"+missed)
 	askAndExplain := func() string {
 		r, err := dns.Exchange(new(dns.Msg).SetQuestion("m2.example.com.", dns.TypeA), netip.AddrPortFrom(dnstest.Loopback, n.config().Port).String())

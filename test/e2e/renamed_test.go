@@ -45,7 +45,7 @@ alias: [{name: %s}]
 			return cmp.Or(contains(string(out), code), contains(mrkmctl("status"), status))
 		})
 	}
-	const warning = "clients ask resolver for api, which no longer resolves"
+	const warning = "queries come to resolver for api, which no longer resolves"
 	expect("NOERROR", "OK: ")
 	rename("apii")
 	expect("NXDOMAIN", warning)

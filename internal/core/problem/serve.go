@@ -101,20 +101,20 @@ var (
 	})
 	NamesLost = Define[LostNames](Row{
 		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
-		Title: "clients ask {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",
+		Title: "queries come to {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",
 		Remedy: "Restore the names there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
-			"If that was intended, correct these clients. This warning ends a day after the change, or with a restart of the daemon.",
+			"If that was intended, correct the clients and checks that send them. This warning ends a day after the change, or with a restart of the daemon.",
 	})
 	DomainLost = NamesLost.If("the domain was changed", Row{
-		Title: "clients ask {host} for names in its former domain {source}", Reason: "domain was changed, so {name} does not resolve",
+		Title: "queries come to {host} for names in its former domain {source}", Reason: "domain was changed, so {name} does not resolve",
 		Remedy: "Set domain: {source} in the file there again, and reload. " +
-			"If the change was intended, correct these clients. This warning ends a minute after their last query, and a day after the change at the latest.",
+			"If the change was intended, correct the clients and checks that send them. This warning ends a minute after their last query, and a day after the change at the latest.",
 	})
 	ServiceLost = Define[LostService](Row{
 		Code: "service-name-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
-		Title: "clients ask {host} for {service}, which no longer resolves", Reason: "the last host of that service has removed or renamed it",
+		Title: "queries come to {host} for {service}, which no longer resolves", Reason: "the last host of that service has removed or renamed it",
 		Remedy: "Restore the alias {service} in the files of its hosts, and reload. To see what happened: mrkmctl why {service} --since 24h. " +
-			"If the change was intended, correct these clients. This warning then ends a minute after their last query, and a day after the change at the latest.",
+			"If the change was intended, correct the clients and checks that send them. This warning then ends a minute after their last query, and a day after the change at the latest.",
 	})
 	StaticGone = Define[GoneName](Row{
 		Code: "static-name-gone", Kind: KindService, Severity: Warning, Clients: AllClients, Spread: Shared,
