@@ -230,6 +230,14 @@ type PositionReport struct {
 	// DataHosts are the data hosts that it knows. Earlier releases send neither.
 	KnowsLineage bool         `json:"Judged,omitempty"`
 	DataHosts    []netip.Addr `json:"Hosts,omitempty"`
+	// Breaks are those that the host knows. Earlier releases do not send them.
+	Breaks *Breaks `json:"Breaks,omitempty"`
+}
+
+// Breaks are the newest timelines that did not just continue the one before; 0: there is none.
+type Breaks struct {
+	Loss     uint64 `json:"Loss,omitempty"`     // may have begun without some confirmed transactions
+	Replaced uint64 `json:"Replaced,omitempty"` // began with other data, by order of an operator
 }
 
 // HasAllItSynced reports whether the data count, or would if their acknowledgements were proven.

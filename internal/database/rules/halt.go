@@ -128,7 +128,10 @@ func (s *step) ownReport() database.PositionReport {
 	}
 	report.Unproven = own.Grade != Intact
 	report.UnprovenAcks = own.OnlyAcksUnproven
-	report.KnowsLineage = !s.Data.Watermark.Lineage.isZero()
+	if lineage := s.Data.Watermark.Lineage; !lineage.isZero() {
+		report.KnowsLineage = true
+		report.Breaks = &database.Breaks{Loss: lineage.Loss, Replaced: lineage.Replaced}
+	}
 	report.DataHosts = s.Data.Watermark.DataHosts
 	return report
 }

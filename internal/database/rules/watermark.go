@@ -65,11 +65,15 @@ func (s *step) recordPromotion(h database.History) {
 }
 
 // recordSource records the promotions through which a fetch leads, which can break off at each of them.
-// A recovered arbiter may have forgotten them, and then only the source vouches for them.
+// A recovered arbiter may have forgotten them, and then only the source vouches for them. It cannot
+// do that across a replacement, which begins on the timeline of a backup (rule 27, replaced data never return).
 func (s *step) recordSource(from database.Source) {
-	if !from.KnowsLineage || s.Data.Watermark.Lineage.isZero() {
+	lineage := &s.Data.Watermark.Lineage
+	continuesOurData := from.Breaks != nil && from.Breaks.Replaced == lineage.Replaced
+	if !continuesOurData || !lineage.excludes(from.History) {
 		return
 	}
+	lineage.Loss = max(lineage.Loss, from.Breaks.Loss)
 	for h := from.History; h.Timeline > s.Data.History.Timeline && len(h.Forks) > 0; {
 		s.recordPromotion(h)
 		h = database.History{Position: h.LastFork(), Forks: h.Forks[:len(h.Forks)-1]}
