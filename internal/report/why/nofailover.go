@@ -21,13 +21,13 @@ var (
 	waitData   = Code(cause.WaitData.Code)
 )
 
-// isStranded reports whether no failover ended an outage in the usual time: it lasts, the failed
+// isStranded reports whether no failover ended an outage in the usual time: it lasts, a failed
 // host has recovered, or the next host could not serve at first. Only then do the other hosts matter.
 func (s *story) isStranded(o *outage, delays []Reason) bool {
 	if o.reasons[0].Code == Unserved { // the host passed its check, so no other one was to take over
 		return false
 	}
-	if o.next == nil || o.next.node == o.reasons[0].Node || s.dutiless {
+	if o.next == nil || o.next.node == o.reasons[0].Node || o.hasFailedCheckOn(o.next.node) || s.dutiless {
 		return true
 	}
 	absence, _ := s.absenceOf(o.next.node, o, s.middle(o))

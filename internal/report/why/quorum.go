@@ -19,6 +19,13 @@ func (s *story) blameQuorum(in *Incident, noQuorum *trouble) (blamed bool) {
 		r := &in.Reasons[i]
 		if r.Code == waitLease && slices.Contains(noQuorum.hosts, r.Node) && len(noQuorum.Peers) > 0 {
 			waited := s.withOtherTurns(span{r.Time, r.Time.Add(seconds(r.Seconds))}, noQuorum.hosts, in.span)
+			if !waited.from.Before(noQuorum.to) {
+				continue
+			}
+			if in.lasts() { // the present turn is not recorded yet
+				waited.to = forever
+			}
+			waited.to = earliest(waited.to, noQuorum.to) // the rest was for something else, such as a fence
 			r.Time, r.Seconds = waited.from, waited.length(s.now).Seconds()
 			r.Hosts, blamed = noQuorum.peersOn(r.Node), true
 		}
