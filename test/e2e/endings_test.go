@@ -20,7 +20,7 @@ alias:
     check: tcp_check 8080
 `, 0o600)
 		h.shell(t, "systemctl start nginx && systemctl start murakumo")
-		h.prints(t, "cat /var/log/murakumo/log", "noted the units of the open ports")
+		h.prints(t, "cat /var/log/murakumo/log", "found the unit of a checked port")
 		l.serves(t)
 	}
 	l.isWhole(t)

@@ -167,6 +167,18 @@ func (s *Script) HostsAt(port int) (hosts []string) {
 	return hosts
 }
 
+// Ports returns the ports that the checks of the script connect to, at any host.
+func (s *Script) Ports() (all []uint16) {
+	s.each(func(c Call) {
+		for i, p := range c.sig.Params {
+			if port, isNumber := c.args[i].(int); isNumber && p.isPort() {
+				all = append(all, uint16(port))
+			}
+		}
+	})
+	return all
+}
+
 // MySQLPort is the port of MySQL and MariaDB.
 const MySQLPort = 3306
 

@@ -32,6 +32,7 @@ type Unit struct {
 	Name      string // as it was asked for
 	State     State
 	Reason    string        // why it does not run
+	HasFailed bool          // Reason is a failure, and no stop or clean end
 	Queued    bool          // it has a job that has not begun
 	Awaits    string        // is for the result of [Client.Awaited]
 	Run       string        // identifies its present run, if it runs
@@ -68,6 +69,7 @@ func (s status) unit(name string) Unit {
 	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
 	if u.State != Running {
 		u.Reason, u.FailedRun, u.Queued = s.reason(), p.failedRun(), p.isQueued()
+		u.HasFailed = p.failure() != ""
 	} else {
 		u.Run = p["InvocationID"]
 	}

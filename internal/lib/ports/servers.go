@@ -1,16 +1,19 @@
 package ports
 
 import (
+	"context"
+	"fmt"
 	"net/netip"
-	"path/filepath"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// Server is a process that accepts TCP connections at an address.
+// Server is a socket that accepts TCP connections. A program that starts again has another one.
 type Server struct {
-	At  netip.AddrPort
-	PID int
+	At    netip.AddrPort
+	Inode string
 }
 
 // Accepts reports whether connections to an address of this host come to the server.
@@ -18,17 +21,48 @@ func (s Server) Accepts(to netip.AddrPort) bool {
 	return s.At.Port() == to.Port() && Covers(s.At.Addr(), to.Addr())
 }
 
-// Servers returns all that this process may see. It reads all open files of this machine.
+// Servers returns those of this host.
 func Servers() (all []Server) {
-	listening, processes := sockets("tcp"), owners()
-	for _, l := range listening {
+	for _, l := range sockets("tcp") {
 		_, digits, _ := strings.Cut(l.local, ":")
 		port, _ := strconv.ParseUint(digits, 16, 16) // addressWith compares it
-		address, isValid := addressWith(l.local, uint16(port))
-		pid, err := strconv.Atoi(filepath.Base(processes["socket:["+l.inode+"]"]))
-		if isValid && err == nil {
-			all = append(all, Server{netip.AddrPortFrom(address, uint16(port)), pid})
+		if address, isValid := addressWith(l.local, uint16(port)); isValid {
+			all = append(all, Server{netip.AddrPortFrom(address, uint16(port)), l.inode})
 		}
 	}
+	return all
+}
+
+// Processes returns a process for each server, as far as this one may see them. It reads the open
+// files of this machine until it has all, or ctx is done.
+func Processes(ctx context.Context, servers []Server) map[Server]int {
+	missing, found := map[string]Server{}, map[Server]int{}
+	for _, s := range servers {
+		missing["socket:["+s.Inode+"]"] = s
+	}
+	for _, pid := range slices.Backward(numbersIn("/proc")) { // a new socket mostly has a new process
+		for _, fd := range numbersIn(fmt.Sprintf("/proc/%d/fd", pid)) {
+			if len(missing) == 0 || ctx.Err() != nil {
+				return found
+			}
+			target, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
+			if s, isMissing := missing[target]; isMissing {
+				found[s] = pid
+				delete(missing, target)
+			}
+		}
+	}
+	return found
+}
+
+// numbersIn returns the names in a folder that are numbers, in ascending order.
+func numbersIn(folder string) (all []int) {
+	entries, _ := os.ReadDir(folder) // its process may have ended
+	for _, e := range entries {
+		if n, err := strconv.Atoi(e.Name()); err == nil {
+			all = append(all, n)
+		}
+	}
+	slices.Sort(all)
 	return all
 }

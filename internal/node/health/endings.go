@@ -3,7 +3,6 @@ package health
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"time"
 
 	"murakumo/internal/config"
@@ -11,160 +10,112 @@ import (
 	"murakumo/internal/lib/ports"
 )
 
-// This file finds out why the port of a check is closed. It notes which unit has the port while the
-// check passes, and asks systemd how that unit has ended. Only reports use this, and nothing waits for it.
+// This file finds out why the port of a check is closed. It notes which unit has the port while that
+// is open, and asks systemd how the unit has ended. Only reports use this, and no failover waits for it.
 
 const (
-	// settleTime lets a failover go first, and lets checks that change together share a look.
+	// settleTime lets a failover go first, and lets checks that turn together share a look.
 	settleTime = 500 * time.Millisecond
-	// While a port is closed, the pause between two looks grows up to longestPause. Each look runs systemctl.
-	longestPause = 10 * time.Second
-	// ownersKept is when the machine is searched again: a port can get another unit between two checks.
-	ownersKept  = time.Hour
-	showTimeout = 5 * time.Second
+	// After a turn, the pause between two looks grows up to longestPause. They never end: a port can
+	// get another unit between two checks.
+	longestPause = 15 * time.Second
+	showTimeout  = 5 * time.Second
 )
 
 // WatchEndings keeps ready how the servers of failed checks have ended, until ctx is done.
 func (c *Checks) WatchEndings(ctx context.Context, cfg func() *config.Config) error {
-	w := endingWatch{findOwners: c.findOwners, show: systemd.Client{}.Show}
-	var next <-chan time.Time
-	var pause time.Duration
-	for {
+	known := owners{}
+	for pause := settleTime; ; pause = min(2*pause, longestPause) {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-c.Turned:
-			pause = 0
-		case <-next:
+			pause = settleTime
+		case <-time.After(pause):
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(settleTime):
 		}
-		endings, isSettled := w.look(ctx, time.Now(), c.sightings(cfg()))
-		c.endings.Store(&endings)
-		if pause = min(2*pause+settleTime, longestPause); isSettled {
-			pause = ownersKept
+		checked, closures := c.checkedPorts(cfg())
+		if len(checked) > 0 {
+			known.update(checked, ports.Servers(), func(added []ports.Server) owners { return c.findUnits(ctx, added) })
 		}
-		next = time.After(pause)
+		c.endings.Store(new(endingsOf(ctx, closures, known, systemd.Client{}.Show)))
 	}
 }
 
-// sighting is the latest result of a check.
-type sighting struct {
-	alias  string
-	passes bool
-	closed netip.AddrPort // has refused the connection; invalid: none has
-	worked time.Time      // tells one failure from the next
+// refusal is a time in which a check finds its port closed.
+type refusal struct {
+	at     netip.AddrPort
+	worked time.Time // when the check passed last
 }
 
-// sightings returns those of the checks that know their ports. Units and databases have their own reports.
-func (c *Checks) sightings(cfg *config.Config) (all []sighting) {
+// closure is a refusal of an alias.
+type closure struct {
+	refusal
+	// hasHook reports that a hook runs after the failure, and can stop the unit.
+	hasHook bool
+}
+
+// checkedPorts returns the ports of the checks that tell where they fail, and those that are closed.
+// Units and databases have their own reports.
+func (c *Checks) checkedPorts(cfg *config.Config) (checked map[uint16]bool, closures []closure) {
+	checked = map[uint16]bool{}
 	for _, d := range cfg.Duties {
-		if h := c.Get(d.Name); h != nil && h.cfg.Load().Script != nil && d.Units == nil && d.Database == nil {
-			all = append(all, c.sighting(d.Name, h))
+		h := c.Get(d.Name)
+		if h == nil || d.Units != nil || d.Database != nil {
+			continue
+		}
+		if script := h.cfg.Load().Script; script != nil {
+			for _, port := range script.Ports() {
+				checked[port] = true
+			}
+		}
+		if at := h.failed.Load().closedPort(); at.IsValid() {
+			closures = append(closures, closure{refusal{at, c.Worked(d.Name)}, d.OnInactivate != nil || d.OnFault != nil})
 		}
 	}
-	return all
+	return checked, closures
 }
 
-func (c *Checks) sighting(alias string, h *healthCheck) sighting {
-	return sighting{alias: alias, passes: c.Last(alias).Succeeded(), closed: h.failed.Load().closedPort(), worked: c.Worked(alias)}
-}
-
-// endedUnit returns the unit that had the closed port of a check, if it does not run.
-func (c *Checks) endedUnit(s sighting) (unit systemd.Unit, found bool) {
-	if endings := c.endings.Load(); endings != nil {
-		unit, found = (*endings)[s]
+func (c *Checks) findUnits(ctx context.Context, servers []ports.Server) owners {
+	units := owners{}
+	for s, pid := range ports.Processes(ctx, servers) {
+		units[s] = systemd.UnitOf(pid)
+		c.Log.Debug("found the unit of a checked port", "address", s.At, "unit", units[s])
 	}
-	return unit, found
+	return units
 }
 
-// owner is a server with its unit, or "".
-type owner struct {
-	ports.Server
-	unit string
-}
+// endings has the units that explain refusals: they had the port, and do not run.
+type endings map[refusal]systemd.Unit
 
-func (c *Checks) findOwners() (all []owner) {
-	for _, s := range ports.Servers() {
-		all = append(all, owner{s, systemd.UnitOf(s.PID)})
-	}
-	c.Log.Debug("noted the units of the open ports", "ports", len(all))
-	return all
-}
-
-// census has the servers of this machine at a time.
-type census struct {
-	owners []owner
-	taken  time.Time // zero: it may be outdated
-}
-
-// unitAt returns the unit that had an address, or "" unless exactly one had it.
-func (c census) unitAt(at netip.AddrPort) string {
-	var units []string
-	for _, o := range c.owners {
-		if o.Accepts(at) && !slices.Contains(units, o.unit) {
-			units = append(units, o.unit)
-		}
-	}
-	if len(units) != 1 {
-		return ""
-	}
-	return units[0]
-}
-
-type endingWatch struct {
-	findOwners func() []owner
-	show       func(ctx context.Context, units ...string) ([]systemd.Unit, error)
-	latest     census
-	// whilePassing has a census for each alias. A later one lacks the server of a check that fails.
-	whilePassing map[string]census
-}
-
-// look returns the units that have ended. isSettled reports that only a turn of a check calls for the next look.
-func (w *endingWatch) look(ctx context.Context, now time.Time, checks []sighting) (ended map[sighting]systemd.Unit, isSettled bool) {
-	isCurrent := w.noteOwners(now, checks)
-	var refused []sighting
+func endingsOf(ctx context.Context, closures []closure, known owners, show func(context.Context, ...string) ([]systemd.Unit, error)) endings {
+	var owned []closure
 	var names []string
-	for _, s := range checks {
-		if name := w.whilePassing[s.alias].unitAt(s.closed); name != "" {
-			refused, names = append(refused, s), append(names, name)
+	for _, r := range closures {
+		if name := known.unitAt(r.at); name != "" {
+			owned, names = append(owned, r), append(names, name)
 		}
-	}
-	if len(names) == 0 {
-		return nil, isCurrent
 	}
 	ctx, cancel := context.WithTimeout(ctx, showTimeout)
 	defer cancel()
-	units, _ := w.show(ctx, names...) // without them, the error of the check stands alone
-	ended = map[sighting]systemd.Unit{}
+	units, _ := show(ctx, names...) // without them, the error of the check stands alone
+	all := endings{}
 	for i, unit := range units {
-		if unit.State != systemd.Running {
-			ended[refused[i]] = unit
+		mayBeConsequence := owned[i].hasHook && !unit.HasFailed
+		if unit.State != systemd.Running && !mayBeConsequence {
+			all[owned[i].refusal] = unit
 		}
 	}
-	return ended, false
+	return all
 }
 
-// noteOwners takes a census for the checks that have begun to pass, and reports whether all of them have one.
-// A check that flaps must not keep the machine searched all the time.
-func (w *endingWatch) noteOwners(now time.Time, checks []sighting) (isCurrent bool) {
-	needsOne := func(s sighting) bool { return s.passes && now.Sub(w.whilePassing[s.alias].taken) >= ownersKept }
-	if slices.ContainsFunc(checks, needsOne) && now.Sub(w.latest.taken) >= usersKept {
-		w.latest = census{w.findOwners(), now}
+func (c *Checks) endedUnit(r refusal) (unit systemd.Unit, found bool) {
+	if all := c.endings.Load(); all != nil {
+		unit, found = (*all)[r]
 	}
-	before := w.whilePassing
-	w.whilePassing = map[string]census{}
-	for _, s := range checks {
-		own := before[s.alias]
-		if !s.passes {
-			own.taken = time.Time{}
-		} else if w.latest.taken.Equal(now) {
-			own = w.latest
-		}
-		w.whilePassing[s.alias] = own
-	}
-	return !slices.ContainsFunc(checks, needsOne)
+	return unit, found
 }

@@ -15,7 +15,6 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
-	"murakumo/internal/host/systemd"
 	"murakumo/internal/host/vip"
 	"murakumo/internal/lib/ports"
 	"murakumo/internal/lib/task"
@@ -42,7 +41,7 @@ type Checks struct {
 	Options
 	task.Group[*healthCheck]
 	users   portUsers
-	endings atomic.Pointer[map[sighting]systemd.Unit]
+	endings atomic.Pointer[endings]
 }
 
 type healthCheck struct {

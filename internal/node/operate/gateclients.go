@@ -76,7 +76,7 @@ func (c *Commands) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
 			if failure, isOpen := failures[alias]; isOpen {
 				all = append(all, unconfirmed{alias: alias, active: host, failure: failure})
 			} else if err != nil {
-				all = append(all, unconfirmed{alias: alias, active: host, failure: "that host does not respond"})
+				all = append(all, unconfirmed{alias: alias, active: host, failure: "that host does not respond, so no result is known"})
 			}
 		}
 	}

@@ -78,10 +78,10 @@ func (x *search) moveAfterAnswer(f *fault) string {
 	_, isDatabase := cmp.Or(x.hosts[f.Host], &Host{}).Facts.Standings[f.Alias]
 	answers := problem.AnswersWithError.In(f.Faults)
 	switch {
-	case isDatabase && answers && !x.hasFollowed(f): // replicas have the same users and tables
-		return "A replica helps only if the error is about the files, settings or resources of this host. " + x.moveAdvice(f)
-	case answers, !isDatabase && problem.ListensElsewhere.In(f.Faults):
+	case !isDatabase && (answers || problem.ListensElsewhere.In(f.Faults)):
 		return x.moveAdvice(f)
+	case isDatabase && answers && !x.hasFollowed(f): // replicas have the same users and tables
+		return "A replica helps only if the error is about the files, settings or resources of {host}. " + x.moveAdvice(f)
 	}
 	return ""
 }

@@ -241,7 +241,7 @@ func othersToStart(absent []absence, last absence) string {
 	if last.cause != failsChecks || isUnconnected(last.failure) || !slices.ContainsFunc(absent, refuses) {
 		return ""
 	}
-	return " It may also be overloaded: start the backends that refuse connections."
+	return " If it is only overloaded, start the backends that refuse connections."
 }
 
 // allFull returns a problem if each backend that gets clients is full.
