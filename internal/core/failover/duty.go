@@ -26,6 +26,8 @@ type DutyRule struct {
 	States bool
 	// ReleasesUnhealthy reports that a node whose service fails releases the duty at once, also if no other node can take it.
 	ReleasesUnhealthy bool
+	// TakesBack reports that a node whose service fails takes the duty back if its successor fails, too; see dutyreturn.go.
+	TakesBack bool
 	// Service reports that the hooks start and stop a service that binds the VIPs; see dutyservice.go.
 	Service bool
 	// Units reports that units of systemd start before on-activate, and stop before on-inactivate; see dutyunits.go.
@@ -497,6 +499,9 @@ func (d *dutyStep) shouldTake() (why cause.Cause, should bool) {
 	_, other := d.successor(good)
 	switch {
 	case free && obstacle == "":
+		if failed, takesBack := d.failedSuccessor(); takesBack {
+			reason = cause.TakenBack.By(failed.Owner)
+		}
 		return reason, true
 	case free && !other && d.now.Sub(d.Listening) >= d.rule.TakeoverAfter: // most obstacles of a start are gone a moment later
 		why = cause.Hindered.With(obstacle)
@@ -539,12 +544,12 @@ func (d *dutyStep) isFree(waits bool) (why cause.Cause, free bool) {
 
 // obstacle returns why this node cannot take the duty although it is free, "" if it can.
 func (d *dutyStep) obstacle() string {
-	switch {
+	switch _, takesBack := d.failedSuccessor(); {
 	case d.isRunning() && d.rule.Units:
 		return "its units are still stopping"
 	case d.isRunning():
 		return "it is still releasing the service"
-	case !d.at.Healthy:
+	case !d.at.Healthy && !takesBack:
 		return "its service is unhealthy"
 	}
 	// A frozen duty returns to the node that had to release it without a lease.

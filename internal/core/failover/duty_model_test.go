@@ -353,6 +353,7 @@ func (f *fleet) settled() string {
 func TestDutyLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Relief: rapid.Bool().Draw(t, "relief")})
+		f.rule.TakesBack = !f.rule.Relief && rapid.Bool().Draw(t, "takes back")
 		node := rapid.IntRange(0, len(f.nodes)-1)
 		for range rapid.IntRange(1, 12).Draw(t, "faults") {
 			f.run(time.Duration(rapid.IntRange(0, 600).Draw(t, "pause")) * tick)
@@ -484,6 +485,7 @@ func TestDutyHandsOverInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Preempt: 2 * time.Second})
 		f.rule.Service = rapid.Bool().Draw(t, "service")
+		f.rule.TakesBack = !f.rule.Service
 		f.run(10 * time.Second)
 		for range rapid.IntRange(1, 12).Draw(t, "changes") {
 			n := f.nodes[rapid.IntRange(0, len(f.nodes)-1).Draw(t, "node")]
@@ -575,6 +577,7 @@ func TestDutySettlesAtOnce(t *testing.T) {
 		number := func(name string) uint64 { return uint64(rapid.IntRange(0, 9).Draw(t, name)) }
 		priority := rapid.SampledFrom([]catalog.Priority{catalog.Master, catalog.Secondary, catalog.Backup})
 		rule := DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Preempt: time.Duration(number("preempt")) * time.Second}
+		rule.TakesBack = flip("takes back")
 		at := Situation{
 			Self:    netip.MustParseAddr("10.0.0.2"),
 			ability: ability{Present: !rarely("absent"), Healthy: !rarely("unhealthy"), Priority: priority.Draw(t, "priority"), Drained: rarely("drained"), Unready: rarely("unready"), Unfit: rarely("unfit")},

@@ -149,7 +149,7 @@ func (d *dutyStep) becomeStandby() { d.reset(Standby) }
 // becomeTaking takes the duty. The others see it before the hook runs.
 func (d *dutyStep) becomeTaking(reason Reason, why cause.Cause) {
 	d.Probing = d.Probing && !d.isReleased()
-	d.comeBack()
+	d.comeBack(why)
 	d.reset(Taking)
 	d.Since, d.Leased = d.now, d.at.Token != 0
 	d.Number = max(max(d.Number, d.at.Number, d.Highest)+1, d.at.Token)

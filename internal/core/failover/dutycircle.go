@@ -1,6 +1,10 @@
 package failover
 
-import "time"
+import (
+	"time"
+
+	"murakumo/internal/core/cause"
+)
 
 // This file slows down a duty that moves in a circle. If the service fails soon after each takeover, on all nodes, then moving it does
 // not help, and each move ends the connections that still work.
@@ -36,8 +40,10 @@ func (d *dutyStep) leave(reason Reason) {
 }
 
 // comeBack notes that this node takes the duty.
-func (d *dutyStep) comeBack() {
+func (d *dutyStep) comeBack(why cause.Cause) {
 	switch {
+	case why.Is(cause.TakenBack): // it has not moved, and the first node that recovers must get it at once
+		d.Circles = 0
 	case d.LeftAt.IsZero(), d.now.Sub(d.LeftAt) >= circleWithin, d.latest().Released: // released: not because of a failure
 		d.Circles = 0
 	default:

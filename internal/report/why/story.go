@@ -120,6 +120,8 @@ func (s *story) whyTaken(t *tenure) Reason {
 	switch {
 	case t.followsSilence():
 		return s.silence(t, before)
+	case c.Is(cause.TakenBack):
+		return Reason{Code: Free, Node: t.node}
 	case isOneOf(c, cause.Free, cause.Started) && (before == nil || before.to.After(t.took.Time.Add(time.Second))):
 		return Reason{Code: Free, Node: t.node}
 	case c.Is(cause.Relieves) && (before == nil || before.end.Code == ""):
