@@ -108,6 +108,11 @@ var (
 		Title: "{host} is isolated", Reason: "no response from {peers}",
 		Remedy: "If these hosts reach each other, the fault is on {host}: look at its network, its routes, its firewall (port {port}, UDP and TCP) and its auth-key.",
 	})
+	LeftAlone = Alone.If("they went one after the other", Row{
+		Title: "{host} hears no other host",
+		Remedy: "They fell silent one after the other. Check that these hosts and their daemons run: systemctl status murakumo. " +
+			"If they do, look at the network, routes and firewall (port {port}, UDP and TCP) on both sides, and at the auth-key.",
+	})
 	NoVoters = Define[OfPeers](Row{
 		Code: "no-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared,
 		Title: "no quorum", Reason: "no vote from {peers}",

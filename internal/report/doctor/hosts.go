@@ -16,8 +16,13 @@ import (
 
 // This file finds the hosts that are missing, which cannot raise that themselves.
 
-// atOnce is how far apart the silence of hosts can begin that fail for one reason.
-const atOnce = time.Minute
+// Hosts that fail for one reason are declared dead within atOnce, and their heartbeats end within inOneBeat.
+const atOnce, inOneBeat = time.Minute, 3 * time.Second
+
+// fellSilentApart reports whether heartbeats prove that one host has gone well before another one.
+func fellSilentApart(a, b *Host) bool {
+	return a.Watched && b.Watched && a.Heard.Sub(b.Heard).Abs() > inOneBeat
+}
 
 // missingHosts adds a problem for each host that has not told its own.
 func (x *search) missingHosts() {
@@ -57,9 +62,9 @@ func (x *search) missingHosts() {
 	for _, h := range silent {
 		row := x.silenceRow(h)
 		together := func(o *Host) bool {
-			return o != h && o.Status == catalog.Dead && o.Since.Sub(h.Since).Abs() < atOnce
+			return o != h && o.Status == catalog.Dead && o.Since.Sub(h.Since).Abs() < atOnce && !fellSilentApart(h, o) && !answers(o)
 		}
-		if h.Status == catalog.Dead && slices.ContainsFunc(silent, together) {
+		if h.Status == catalog.Dead && !answers(h) && slices.ContainsFunc(silent, together) {
 			row = problem.DeadTogether
 		}
 		x.add(row.With(problem.Silence{Address: h.Address, Port: x.Port, Since: h.AwaySince()}).At(h.Address))
@@ -162,7 +167,7 @@ func (x *search) ownExplains(code problem.Code) bool {
 	return slices.ContainsFunc(x.own.Facts.Problems, func(p problem.Problem) bool { return slices.Contains(p.Explains, code) })
 }
 
-// alone adds that the host that looks hears no other host. They are hardly all broken.
+// alone adds that the host that looks hears no other host. If they went at once, they are hardly all broken.
 func (x *search) alone(silent []*Host) {
 	isolation := problem.Isolation{Port: x.Port}
 	var effects []effect
@@ -173,7 +178,13 @@ func (x *search) alone(silent []*Host) {
 			isolation.Since = h.AwaySince()
 		}
 	}
-	x.add(problem.Alone.With(isolation).At(x.own.Address))
+	row := problem.Alone
+	last := slices.MaxFunc(silent, func(a, b *Host) int { return a.Heard.Compare(b.Heard) })
+	wentWithLast := func(h *Host) bool { return h != last && !fellSilentApart(h, last) }
+	if len(silent) > 1 && !slices.ContainsFunc(silent, wentWithLast) {
+		row = problem.LeftAlone
+	}
+	x.add(row.With(isolation).At(x.own.Address))
 	x.found[len(x.found)-1].effects = effects
 }
 

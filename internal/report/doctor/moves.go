@@ -59,10 +59,12 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 		return
 	}
 	standbys := moveTargets(s, s.Candidates[active].Address)
-	working := slices.DeleteFunc(slices.Clone(standbys), func(c roster.Candidate) bool {
-		return !x.hosts[c.Address].hasBackend(f.Arguments["listener"], x.failingBackends(f)) || x.harmOn(c, s) == problem.AllClients
-	})
+	works := func(c roster.Candidate) bool {
+		return x.hosts[c.Address].hasBackend(f.Arguments["listener"], x.failingBackends(f)) && x.harmOn(c, s) != problem.AllClients
+	}
+	working := slices.DeleteFunc(slices.Clone(standbys), func(c roster.Candidate) bool { return !works(c) })
 	if len(working) == 0 {
+		x.adviseDrainedListener(f, s, s.Select(func(c roster.Candidate) bool { return !c.HasDuty() && works(c) }))
 		return
 	}
 	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move " + string(shell.Word(s.Name))
@@ -70,6 +72,26 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 		name := x.name(working[0].Address)
 		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name))
 	}
+	f.offerWayOut(offer)
+}
+
+// adviseDrainedListener offers the way back to a drained host among those whose listener has a backend.
+func (x *search) adviseDrainedListener(f *fault, s roster.Service, working []roster.Candidate) {
+	i := slices.IndexFunc(working, func(c roster.Candidate) bool { return c.Drained || c.AllDrained })
+	if i < 0 || s.Blocked || s.Follows() {
+		return
+	}
+	name, alias := x.name(working[i].Address), string(shell.Word(s.Name))
+	undrain := "mrkmctl undrain"
+	if !x.hosts[working[i].Address].AllDrained {
+		undrain += " " + alias
+	}
+	f.offerWayOut("A backend passes the check of " + name + ", which is drained. To try that host, run there " +
+		undrain + ", then mrkmctl move " + alias + " " + string(shell.Word(name)))
+}
+
+// offerWayOut puts what may end an outage before the remedy.
+func (f *fault) offerWayOut(offer string) {
 	f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 }
 

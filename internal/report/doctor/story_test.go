@@ -27,6 +27,7 @@ import (
 //	exclusive NAME …
 //	dead|stopped|removed|silent|deaf HOST …
 //	heard HOST DURATION           its last heartbeat came so long before it was missing
+//	watched HOST …                the host that looks had its heartbeats
 //	drained HOST …                its last records say so
 //	refuses HOST …                its machine refuses connections to the gossip port
 //	untold HOST …                 it was not asked
@@ -121,6 +122,8 @@ func (s *story) read(line string) {
 		each(func(h *Host) { h.Machine = Refuses })
 	case "untold":
 		each(func(h *Host) { h.Untold = &problem.NotAsked })
+	case "watched":
+		each(func(h *Host) { h.Watched = true })
 	case "voteless":
 		each(func(h *Host) {
 			s.Voting = slices.DeleteFunc(slices.Clone(s.Voting), func(a netip.Addr) bool { return a == h.Address })

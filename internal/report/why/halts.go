@@ -134,7 +134,11 @@ func (t *timeline) wasOffered(subject availability.Subject, halted span) bool {
 }
 
 func (h halt) isLike(o halt) bool {
-	return h.why.Code == o.why.Code && h.touches(o.span) && h.from.Sub(o.from).Abs() < calm && h.to.Sub(o.to).Abs() < calm
+	apart := calm
+	if h.why.Code == Stopped { // its times are exact
+		apart = quickRestart
+	}
+	return h.why.Code == o.why.Code && h.touches(o.span) && h.from.Sub(o.from).Abs() < apart && h.to.Sub(o.to).Abs() < apart
 }
 
 // with returns two halts as one. It is longer than that of each.
