@@ -36,7 +36,7 @@ var (
 	Free      = define("free", "no other host is active")
 	Released  = define("released", "{node} has released the service")
 	Silent    = define("silent", "{node} was active and is silent")
-	TakenBack = define("taken-back", "{node} can no longer take over, and the check may be wrong")
+	TakenBack = define("taken-back", "no other host can take over after all, and the check may be wrong")
 	Relieves  = define("relieves", "on-activate fails on {node}, which stays active until this host has done better")
 	Outranks  = define("outranks", "{node} is still active, and this host comes first")
 	Attempt   = define("attempt", "attempt {detail}")

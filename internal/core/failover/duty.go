@@ -498,10 +498,9 @@ func (d *dutyStep) shouldTake() (why cause.Cause, should bool) {
 	obstacle := d.obstacle()
 	_, other := d.successor(good)
 	switch {
+	case free && obstacle == "" && d.takesBack():
+		return cause.TakenBack, true
 	case free && obstacle == "":
-		if failed, takesBack := d.failedSuccessor(); takesBack {
-			reason = cause.TakenBack.By(failed.Owner)
-		}
 		return reason, true
 	case free && !other && d.now.Sub(d.Listening) >= d.rule.TakeoverAfter: // most obstacles of a start are gone a moment later
 		why = cause.Hindered.With(obstacle)
@@ -544,12 +543,12 @@ func (d *dutyStep) isFree(waits bool) (why cause.Cause, free bool) {
 
 // obstacle returns why this node cannot take the duty although it is free, "" if it can.
 func (d *dutyStep) obstacle() string {
-	switch _, takesBack := d.failedSuccessor(); {
+	switch {
 	case d.isRunning() && d.rule.Units:
 		return "its units are still stopping"
 	case d.isRunning():
 		return "it is still releasing the service"
-	case !d.at.Healthy && !takesBack:
+	case !d.at.Healthy && !d.takesBack():
 		return "its service is unhealthy"
 	}
 	// A frozen duty returns to the node that had to release it without a lease.

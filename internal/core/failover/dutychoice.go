@@ -76,8 +76,11 @@ func (d *dutyStep) hasSeveral() bool {
 // offersVIPs reports whether this node would release the VIPs if another one asked for them.
 func (d *dutyStep) offersVIPs() bool { return d.rule.Follows && d.hasDuty() && d.at.Failing }
 
-// reasonToTake returns the reason of a takeover. Only the death of the active node is a failover, whatever the other tool has done.
+// reasonToTake returns the reason of a takeover. Where another tool chooses, only the death of the active node is a failover.
 func (d *dutyStep) reasonToTake(reason Reason, why cause.Cause) Reason {
+	if why.Is(cause.TakenBack) {
+		return ReasonFailover
+	}
 	if d.rule.Follows && reason != ReasonStart && !why.Is(cause.Silent) {
 		return ReasonFollow
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"murakumo/internal/core/cause"
 )
 
 // TestDutyOutlastsWrongCheck: the check begins to fail on all nodes within a moment. One
@@ -37,17 +39,64 @@ func TestDutyOutlastsWrongCheck(t *testing.T) {
 	})
 }
 
-// TestDutyStaysWithSilentSuccessor: the network is cut right after a release. The successor may serve, and nothing can ask it.
-func TestDutyStaysWithSilentSuccessor(t *testing.T) {
-	for seed := range uint64(20) {
-		f := newFleet(t, seed, 2, DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, TakesBack: true})
-		f.routed = true
-		f.run(10 * time.Second)
-		f.nodes[0].Healthy, f.nodes[0].absorbed = false, true
-		f.cut[[2]int{1, 0}] = true
-		f.run(20 * time.Second)
-		if !f.nodes[1].vip || f.moves != 2 {
-			t.Fatalf("seed %d: %d takeovers\n%s", seed, f.moves, strings.Join(f.log, "\n"))
+// TestDutyTakesBack: the check fails on the active node and on the second one at once. No node can ask for the VIP.
+func TestDutyTakesBack(t *testing.T) {
+	fail := func(f *fleet, ids ...int) {
+		for _, id := range ids {
+			f.nodes[id].Healthy, f.nodes[id].absorbed = false, true
+		}
+	}
+	for name, c := range map[string]struct {
+		play    func(f *fleet)
+		holders []int
+	}{
+		"the third one takes over unheard": {holders: []int{2}, play: func(f *fleet) {
+			f.cut[[2]int{2, 0}] = true
+			fail(f, 0, 1)
+		}},
+		"the third one takes over, fails, and falls silent": {holders: []int{2}, play: func(f *fleet) {
+			fail(f, 0, 1)
+			f.run(2 * time.Second)
+			fail(f, 2)
+			f.run(2 * time.Second)
+			f.cut[[2]int{2, 0}] = true
+		}},
+		"the third one has long been dead": {holders: []int{0}, play: func(f *fleet) {
+			f.nodes[2].running = false
+			f.run(10 * time.Second)
+			fail(f, 0, 1)
+		}},
+		"the third one was active in a partition": {holders: []int{0}, play: func(f *fleet) {
+			third := f.nodes[2]
+			third.Number, third.Activated, third.Acted = 900, 899, 900
+			f.run(2 * time.Second)
+			fail(f, 0, 1, 2)
+		}},
+		"a freeze delays it": {play: func(f *fleet) {
+			f.nodes[0].frozen = true
+			fail(f, 0, 1, 2)
+			f.run(takeBackWithin)
+			f.nodes[0].frozen = false
+		}},
+		"the duty has moved in circles, and a node recovers": {holders: []int{1}, play: func(f *fleet) {
+			f.nodes[0].state.Circles = 1
+			fail(f, 0, 1, 2)
+			f.run(3 * time.Second)
+			f.nodes[1].Healthy = true
+		}},
+	} {
+		for seed := range uint64(20) {
+			f := newFleet(t, seed, 3, DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, TakesBack: true})
+			f.routed = true
+			f.run(10 * time.Second)
+			c.play(f)
+			f.run(15 * time.Second)
+			for _, n := range f.nodes {
+				hasWrongReason := n.state.Why.Is(cause.TakenBack) && n.state.Reason != ReasonFailover
+				if n.vip != slices.Contains(c.holders, n.id) || f.longest > 0 || hasWrongReason {
+					t.Fatalf("%s, seed %d: %d has the VIP: %v; two had it for %v\n%s", name, seed, n.id+1, n.vip, f.longest, strings.Join(f.log, "\n"))
+				}
+			}
 		}
 	}
 }

@@ -127,6 +127,7 @@ type DutyState struct {
 	hearing
 	audience
 	circling
+	handing
 	following
 	doubting
 	Stopped bool   // never take the duty again: the daemon stops

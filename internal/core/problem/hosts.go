@@ -110,7 +110,7 @@ var (
 	})
 	LeftAlone = Alone.If("they went one after the other", Row{
 		Title: "{host} hears no other host",
-		Remedy: "They fell silent one after the other. Check that these hosts and their daemons run: systemctl status murakumo. " +
+		Remedy: "They did not all fall silent at once. Check that these hosts and their daemons run: systemctl status murakumo. " +
 			"If they do, look at the network, routes and firewall (port {port}, UDP and TCP) on both sides, and at the auth-key.",
 	})
 	NoVoters = Define[OfPeers](Row{

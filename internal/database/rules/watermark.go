@@ -70,7 +70,8 @@ func (s *step) recordPromotion(h database.History) {
 func (s *step) recordSource(from database.Source) {
 	lineage := &s.Data.Watermark.Lineage
 	continuesOurData := from.Breaks != nil && from.Breaks.Replaced == lineage.Replaced
-	if !continuesOurData || !lineage.excludes(from.History) {
+	looksLikeBackup := lineage.excludes(from.History)
+	if !continuesOurData || !looksLikeBackup {
 		return
 	}
 	lineage.Loss = max(lineage.Loss, from.Breaks.Loss)

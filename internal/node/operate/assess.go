@@ -55,7 +55,7 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 		h := doctor.Host{Host: member}
 		life := c.Gossip.Life(h.Address)
 		h.Name, h.Heard = cmp.Or(h.Name, c.State.Name(h.Address)), life.Last
-		h.Watched = !life.Far && life.Last.After(life.Asked)
+		h.Watched, h.BeatsEvery = !life.Far && life.Last.After(life.Asked), life.Every
 		received := others[h.Address].received
 		if !received.IsZero() {
 			h.FactsAge = time.Since(received)

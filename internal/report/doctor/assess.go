@@ -45,6 +45,8 @@ type Host struct {
 	Heard time.Time
 	// Watched reports that this host asks it for heartbeats, and has had some. Otherwise Heard can be long before a failure.
 	Watched bool
+	// BeatsEvery is the time between two of those heartbeats.
+	BeatsEvery time.Duration
 	// Machine is what a test of a silent host's machine found.
 	Machine Machine
 }

@@ -16,12 +16,13 @@ import (
 
 // This file finds the hosts that are missing, which cannot raise that themselves.
 
-// Hosts that fail for one reason are declared dead within atOnce, and their heartbeats end within inOneBeat.
+// Hosts that fail for one reason are declared dead within atOnce, and their heartbeats end within
+// inOneBeat, unless those are rare.
 const atOnce, inOneBeat = time.Minute, 3 * time.Second
 
 // fellSilentApart reports whether heartbeats prove that one host has gone well before another one.
 func fellSilentApart(a, b *Host) bool {
-	return a.Watched && b.Watched && a.Heard.Sub(b.Heard).Abs() > inOneBeat
+	return a.Watched && b.Watched && a.Heard.Sub(b.Heard).Abs() > max(inOneBeat, 3*a.BeatsEvery, 3*b.BeatsEvery)
 }
 
 // missingHosts adds a problem for each host that has not told its own.
