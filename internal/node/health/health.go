@@ -74,6 +74,9 @@ func (c *Checks) Apply(cfg *config.Config, kept state.Kept) {
 func (c *Checks) add(cfg config.HealthCheck, resume failover.Health) {
 	h := new(healthCheck)
 	h.cfg.Store(&cfg)
+	if resume == failover.Healthy { // if no check confirms that, the outage has begun by now
+		h.good.Store(new(time.Now()))
+	}
 	h.HealthDriver = failover.NewHealthDriver(failover.HealthDriver{
 		Name: cfg.Name, Rule: cfg.Rule, Check: c.probe(h, cfg),
 		Addr:   func() netip.Addr { return c.Records.Address(cfg.Name) },

@@ -109,8 +109,8 @@ func (f Finding) repeats(other Finding) bool {
 }
 
 // volatileParts matches what differs between the errors of two hosts with one fault: the ID of a process, the time
-// of a check, and whether the check or its socket has noticed a timeout first.
-var volatileParts = regexp.MustCompile(`\bprocess \d+|\bcurrent time \S+|\btimed out: `)
+// and the source port of a check, and whether the check or its socket has noticed a timeout first.
+var volatileParts = regexp.MustCompile(`\bprocess \d+|\bcurrent time \S+|\btimed out: |:\d+->`)
 
 func withoutVolatileParts(w problem.Words) problem.Words {
 	w.Reason = volatileParts.ReplaceAllString(w.Reason, "")

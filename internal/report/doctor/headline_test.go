@@ -94,6 +94,17 @@ func TestProcessIDsMakeNoSecondCause(t *testing.T) {
 	}
 }
 
+func TestSourcePortsMakeNoSecondCause(t *testing.T) {
+	s := newStory(t)
+	s.read("service shop web-1:unhealthy web-2:inactive")
+	s.read(`raise web-1 check-fails alias=shop detail="read udp 127.0.0.1:46699->127.0.0.1:53: refused"`)
+	s.read(`raise web-2 check-fails alias=shop detail="read udp 127.0.0.1:38890->127.0.0.1:53: refused"`)
+	s.outcome()
+	if causes := Assess(s.Cluster).Verdict().Causes; len(causes) != 1 {
+		t.Errorf("the causes are %+v", causes)
+	}
+}
+
 func TestHeadlineHasTheLength(t *testing.T) {
 	since := time.Date(2026, 3, 1, 3, 12, 5, 0, time.UTC)
 	for lasted, want := range map[time.Duration]string{-time.Second: "1 s", 38 * time.Second: "38 s", 5 * time.Minute: "5 min", 3 * time.Hour: "3 h", 72 * time.Hour: "3 days"} {

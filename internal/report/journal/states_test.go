@@ -51,6 +51,19 @@ func TestBeginningOfOutage(t *testing.T) {
 	}
 }
 
+// TestServiceBetweenTwoLooks: a host was active and healthy for a moment. For clients, the outage may have gone on.
+func TestServiceBetweenTwoLooks(t *testing.T) {
+	vacant := availability.Standing{Subject: availability.OfService("web"), State: availability.Down, Vacant: true}
+	var s States
+	s.Update(lookAt(1, vacant, 1))
+	later := lookAt(40, vacant, 1)
+	later.Started = map[string]bool{"web": true}
+	s.Update(later)
+	if got := s.Lasting()[0]; got.From.Unix() != 40 || !got.OrEarlier {
+		t.Errorf("down since second %d, or earlier: %v", got.From.Unix(), got.OrEarlier)
+	}
+}
+
 // TestListenerWithoutLink: its backends are not to blame.
 func TestListenerWithoutLink(t *testing.T) {
 	link := problem.LinkDown.With(problem.Link{Link: "eth0 has no carrier"})

@@ -52,6 +52,23 @@ func wantOutage(t *testing.T, history why.History, from, to time.Time) {
 	}
 }
 
+// TestFailureWithRestartIsOutage: the next daemon keeps the service, and its check never passes.
+func TestFailureWithRestartIsOutage(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		first, next := c.Hosts[0], c.Hosts[1]
+		first.Edit(func(cfg *config.Config) { cfg.HealthChecks[0].Rule.Fall, cfg.HealthChecks[0].Rule.Confirm = 4, 0 })
+		first.Pause()
+		first.Break()
+		broken := time.Now()
+		first.Start()
+		c.Within(30*time.Second, "the standby takes over", func() string { return c.Acts(next) })
+		served := time.Now()
+		time.Sleep(2 * time.Second)
+		wantOutage(t, historyOn(t, next, sim.Service, broken.Add(-time.Second)), broken, served)
+		return next
+	})
+}
+
 // TestRefusedMoveIsDown: the service is down as soon as the cloud has refused, and up as soon as it delivers.
 func TestRefusedMoveIsDown(t *testing.T) {
 	oneActiveWith(t, (*sim.Cluster).InCloud, func(t *testing.T, c *sim.Cluster) *sim.Host {
