@@ -141,7 +141,7 @@ func harmsListener(p problem.Problem) bool {
 func (c *Commands) look(starts map[string]*start) journal.Look {
 	self := c.View().Self()
 	statics := c.checkedStatics()
-	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics), Silent: map[netip.Addr]time.Time{}}
+	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics)}
 	sight.ResolverOf = map[netip.Addr][]string{self: c.dnsAliases()}
 	sight.Occupied = c.Duties.Occupied()
 	for _, p := range c.ownProblems() {
@@ -153,11 +153,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	if slices.ContainsFunc(sight.Services, hasSilentHost) || slices.ContainsFunc(sight.Problems, isOutbound) {
 		sight.Hosts = roster.Hosts(c.View(), nil)
 	}
-	for _, h := range sight.Hosts {
-		if silence := c.Gossip.Silence(h.Address); h.IsSilent() && silence > 0 && silence < justSilent {
-			sight.Silent[h.Address] = time.Now().Add(-silence)
-		}
-	}
+	sight.Silent = c.lastHeartbeats(sight)
 	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
 	look.Statics, look.Silent = statics, sight.Silent
 	look.Started, look.ServedHere, look.OnDuty = map[string]bool{}, map[string]bool{}, map[string]bool{}
@@ -173,6 +169,29 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		}
 	}
 	return look
+}
+
+// lastHeartbeats returns those of the hosts that have just fallen silent. A service knows that of a
+// host that it has replaced, some seconds before the table does.
+func (c *Commands) lastHeartbeats(sight availability.Sight) map[netip.Addr]time.Time {
+	all := map[netip.Addr]time.Time{}
+	note := func(h roster.Host) {
+		if !h.IsSilent() {
+			return
+		}
+		if silence := c.Gossip.Silence(h.Address); silence > 0 && silence < justSilent {
+			all[h.Address] = time.Now().Add(-silence)
+		}
+	}
+	for _, h := range sight.Hosts {
+		note(h)
+	}
+	for _, s := range sight.Services {
+		for _, candidate := range s.Candidates {
+			note(candidate.Host)
+		}
+	}
+	return all
 }
 
 // ownWords returns the texts of a problem of this host, for the journal.

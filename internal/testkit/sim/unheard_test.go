@@ -116,3 +116,20 @@ func TestSecondHostGoesBeforeFirstIsDead(t *testing.T) {
 		return third
 	})
 }
+
+// TestSlowTakeoverCountsFromDeath: the standby takes over long before gossip finds the host dead.
+func TestSlowTakeoverCountsFromDeath(t *testing.T) {
+	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].HangHooks()
+		defer c.Hosts[1].MendHooks()
+		c.Hosts[0].Kill()
+		died := time.Now()
+		time.Sleep(5 * time.Second)
+		for _, h := range c.Hosts[1:] {
+			if got := standingOn(t, h); got.State != availability.Down || got.Since.Sub(died).Abs() > time.Second {
+				t.Errorf("%v: %v since %v, and the host has died at %v", h.Addr, got.State, got.Since, died)
+			}
+		}
+		return c.Hosts[2] // when the hook has had its time
+	})
+}
