@@ -69,6 +69,7 @@ type modelNode struct {
 	admitted time.Time
 	barred   bool
 	frozen   bool
+	far      bool // it sends no heartbeats: see [Near]
 	// Its heartbeats then arrive before its new record: until lagsUntil, they have the old one.
 	old       Candidate
 	lagsUntil time.Time
@@ -263,6 +264,9 @@ func (f *fleet) run(d time.Duration) {
 					to.known[i] = m.record
 				}
 				to.known[i].Heartbeat, to.known[i].HearsUs, to.known[i].Accepted = f.now, m.hears, time.Time{}
+				if c := &to.known[i]; f.nodes[m.from].far {
+					c.Heartbeat, c.Far, c.Alive = time.Time{}, true, true
+				}
 				to.absorbed = true
 			}
 			return true

@@ -180,7 +180,7 @@ func (d *dutyStep) becomeReleasing(reason Reason, why cause.Cause) {
 	if d.Phase == Active {
 		d.leave(reason)
 	}
-	d.hand(why)
+	d.noteRelease(why)
 	d.reset(Releasing)
 	// Another active node has to repair what our hook did, see reassert.
 	d.Released = reason != ReasonFailover || slices.ContainsFunc(d.at.Others, func(c Candidate) bool { return c.claims() && d.hears(c) })

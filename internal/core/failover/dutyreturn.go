@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 )
 
@@ -14,30 +15,39 @@ import (
 // takeBackWithin is how long after a release that news may come.
 const takeBackWithin = 10 * time.Second
 
-// handing is the last release of this node, if that was for a healthier one.
-type handing struct {
-	HandedAt time.Time
+// unhealthyRelease is the last release of this node, if its failed check was the reason.
+type unhealthyRelease struct {
+	At time.Time
 	// LastTakeover is the highest number of any takeover until then. After a partition, it need not be ours.
 	LastTakeover uint64
+	// Gone are the candidates that were already gone then.
+	Gone []catalog.Owner
 }
 
-// hand notes why this node releases the duty.
-func (d *dutyStep) hand(why cause.Cause) {
-	d.handing = handing{}
-	if why.Is(cause.Unhealthy) {
-		d.handing = handing{HandedAt: d.now, LastTakeover: max(d.Activated, d.latest().Activated)}
+// noteRelease remembers what takesBack needs to know about a release.
+func (d *dutyStep) noteRelease(why cause.Cause) {
+	d.LastRelease = unhealthyRelease{}
+	if !why.Is(cause.Unhealthy) {
+		return
+	}
+	d.LastRelease = unhealthyRelease{At: d.now, LastTakeover: max(d.Activated, d.latest().Activated)}
+	for _, c := range d.at.Others {
+		if d.isGone(c) {
+			d.LastRelease.Gone = append(d.LastRelease.Gone, c.Owner)
+		}
 	}
 }
 
 // takesBack reports whether this unhealthy node has just released the duty, and no other one will take it.
 func (d *dutyStep) takesBack() bool {
-	isRecent := d.now.Sub(d.HandedAt) < takeBackWithin
-	wasTaken := d.latest().Activated > d.LastTakeover
+	isRecent := d.now.Sub(d.LastRelease.At) < takeBackWithin
+	wasTaken := d.latest().Activated > d.LastRelease.LastTakeover
 	return d.rule.TakesBack && !d.at.Healthy && isRecent && !wasTaken && !slices.ContainsFunc(d.at.Others, d.maySucceed)
 }
 
 // maySucceed reports whether a candidate can take the released duty, or can have done so and fallen silent.
 func (d *dutyStep) maySucceed(c Candidate) bool {
-	wasGone := d.isGone(c) && d.HandedAt.Sub(c.Heartbeat) >= d.patience(c)
-	return c.Healthy && !c.Left && !wasGone
+	wasGone := slices.Contains(d.LastRelease.Gone, c.Owner)
+	staysGone := d.isGone(c) && !c.Heartbeat.After(d.LastRelease.At)
+	return c.Healthy && !c.Left && !(wasGone && staysGone)
 }

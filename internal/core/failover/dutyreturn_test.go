@@ -54,6 +54,16 @@ func TestDutyTakesBack(t *testing.T) {
 			f.cut[[2]int{2, 0}] = true
 			fail(f, 0, 1)
 		}},
+		"the third one is far, takes over unheard, and gossip misses it": {holders: []int{2}, play: func(f *fleet) {
+			first, third := f.nodes[0], f.nodes[2]
+			third.far = true
+			f.run(2 * time.Second)
+			f.cut[[2]int{2, 0}] = true
+			fail(f, 0, 1)
+			f.run(5 * time.Second)
+			i := slices.IndexFunc(first.known, func(c Candidate) bool { return c.Owner == third.Owner })
+			first.known[i].Alive = false
+		}},
 		"the third one takes over, fails, and falls silent": {holders: []int{2}, play: func(f *fleet) {
 			fail(f, 0, 1)
 			f.run(2 * time.Second)

@@ -127,7 +127,7 @@ type DutyState struct {
 	hearing
 	audience
 	circling
-	handing
+	LastRelease unhealthyRelease
 	following
 	doubting
 	Stopped bool   // never take the duty again: the daemon stops

@@ -88,3 +88,11 @@
     drain-of-the-last-host:
       a$ mrkmctl --drain:
         exit status: "0"
+
+- reason: The last host keeps the virtual IP although its check fails. Only the order of two messages took it from all hosts.
+  changelog: If a check began to fail on all hosts at once, as a wrong one does, the virtual IP could end on no host
+  releases: [e652b9af, 99d0c34f, e880935e]
+  stories:
+    check-is-wrong:
+      3s pass:
+        holders of 10.0.0.100: none
