@@ -230,11 +230,12 @@ type PositionReport struct {
 	// DataHosts are the data hosts that it knows. Earlier releases send neither.
 	KnowsLineage bool         `json:"Judged,omitempty"`
 	DataHosts    []netip.Addr `json:"Hosts,omitempty"`
-	// Breaks are those that the host knows. Earlier releases do not send them.
+	// Breaks is nil in the reports of earlier releases.
 	Breaks *Breaks `json:"Breaks,omitempty"`
 }
 
-// Breaks are the newest timelines that did not just continue the one before; 0: there is none.
+// Breaks says where the history of the data is not continuous. Each field is the number of the
+// latest such timeline that the host knows, or 0.
 type Breaks struct {
 	Loss     uint64 `json:"Loss,omitempty"`     // may have begun without some confirmed transactions
 	Replaced uint64 `json:"Replaced,omitempty"` // began with other data, by order of an operator

@@ -175,10 +175,9 @@ func overlap(a, b netip.Addr) bool { return a.IsUnspecified() || b.IsUnspecified
 // owners returns the folder of the first process that has a socket open, by a name such as socket:[7].
 func owners() map[string]string {
 	all := map[string]string{}
-	open, _ := filepath.Glob("/proc/[0-9]*/fd/*") // fails only for a wrong pattern
-	for _, fd := range open {
-		if target, _ := os.Readlink(fd); strings.HasPrefix(target, "socket:") && all[target] == "" {
-			all[target] = filepath.Dir(filepath.Dir(fd))
+	for pid, file := range openFiles(slices.All) {
+		if strings.HasPrefix(file, "socket:") && all[file] == "" {
+			all[file] = fmt.Sprintf("/proc/%d", pid)
 		}
 	}
 	return all

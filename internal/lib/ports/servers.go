@@ -3,6 +3,7 @@ package ports
 import (
 	"context"
 	"fmt"
+	"iter"
 	"net/netip"
 	"os"
 	"slices"
@@ -40,19 +41,30 @@ func Processes(ctx context.Context, servers []Server) map[Server]int {
 	for _, s := range servers {
 		missing["socket:["+s.Inode+"]"] = s
 	}
-	for _, pid := range slices.Backward(numbersIn("/proc")) { // a new socket mostly has a new process
-		for _, fd := range numbersIn(fmt.Sprintf("/proc/%d/fd", pid)) {
-			if len(missing) == 0 || ctx.Err() != nil {
-				return found
-			}
-			target, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
-			if s, isMissing := missing[target]; isMissing {
-				found[s] = pid
-				delete(missing, target)
-			}
+	for pid, file := range openFiles(slices.Backward) { // a new socket mostly has a new process
+		if len(missing) == 0 || ctx.Err() != nil {
+			break
+		}
+		if s, isMissing := missing[file]; isMissing {
+			found[s] = pid
+			delete(missing, file)
 		}
 	}
 	return found
+}
+
+// openFiles yields each open file of this machine, such as socket:[7], with the ID of its process.
+// order gets these IDs sorted.
+func openFiles(order func(pids []int) iter.Seq2[int, int]) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for _, pid := range order(numbersIn("/proc")) {
+			for _, fd := range numbersIn(fmt.Sprintf("/proc/%d/fd", pid)) {
+				if file, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd)); err == nil && !yield(pid, file) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // numbersIn returns the names in a folder that are numbers, in ascending order.

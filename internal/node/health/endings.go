@@ -38,11 +38,11 @@ func (c *Checks) WatchEndings(ctx context.Context, cfg func() *config.Config) er
 			return nil
 		case <-time.After(settleTime):
 		}
-		checked, closures := c.checkedPorts(cfg())
+		checked, refused := c.checkedPorts(cfg())
 		if len(checked) > 0 {
 			known.update(checked, ports.Servers(), func(added []ports.Server) owners { return c.findUnits(ctx, added) })
 		}
-		c.endings.Store(new(endingsOf(ctx, closures, known, systemd.Client{}.Show)))
+		c.endings.Store(new(endingsOf(ctx, refused, known, systemd.Client{}.Show)))
 	}
 }
 
@@ -52,8 +52,8 @@ type refusal struct {
 	worked time.Time // when the check passed last
 }
 
-// closure is a refusal of an alias.
-type closure struct {
+// refusedCheck is the check of an alias while it finds its port closed.
+type refusedCheck struct {
 	refusal
 	// hasHook reports that a hook runs after the failure, and can stop the unit.
 	hasHook bool
@@ -61,7 +61,7 @@ type closure struct {
 
 // checkedPorts returns the ports of the checks that tell where they fail, and those that are closed.
 // Units and databases have their own reports.
-func (c *Checks) checkedPorts(cfg *config.Config) (checked map[uint16]bool, closures []closure) {
+func (c *Checks) checkedPorts(cfg *config.Config) (checked map[uint16]bool, refused []refusedCheck) {
 	checked = map[uint16]bool{}
 	for _, d := range cfg.Duties {
 		h := c.Get(d.Name)
@@ -74,10 +74,10 @@ func (c *Checks) checkedPorts(cfg *config.Config) (checked map[uint16]bool, clos
 			}
 		}
 		if at := h.failed.Load().closedPort(); at.IsValid() {
-			closures = append(closures, closure{refusal{at, c.Worked(d.Name)}, d.OnInactivate != nil || d.OnFault != nil})
+			refused = append(refused, refusedCheck{refusal{at, c.Worked(d.Name)}, d.OnInactivate != nil || d.OnFault != nil})
 		}
 	}
-	return checked, closures
+	return checked, refused
 }
 
 func (c *Checks) findUnits(ctx context.Context, servers []ports.Server) owners {
@@ -92,10 +92,10 @@ func (c *Checks) findUnits(ctx context.Context, servers []ports.Server) owners {
 // endings has the units that explain refusals: they had the port, and do not run.
 type endings map[refusal]systemd.Unit
 
-func endingsOf(ctx context.Context, closures []closure, known owners, show func(context.Context, ...string) ([]systemd.Unit, error)) endings {
-	var owned []closure
+func endingsOf(ctx context.Context, refused []refusedCheck, known owners, show func(context.Context, ...string) ([]systemd.Unit, error)) endings {
+	var owned []refusedCheck
 	var names []string
-	for _, r := range closures {
+	for _, r := range refused {
 		if name := known.unitAt(r.at); name != "" {
 			owned, names = append(owned, r), append(names, name)
 		}

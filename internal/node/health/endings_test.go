@@ -60,7 +60,7 @@ func TestWhichEndingsExplain(t *testing.T) {
 	} {
 		show := func(context.Context, ...string) ([]systemd.Unit, error) { return []systemd.Unit{c.unit}, nil }
 		unowned, owned := refusal{at: netip.MustParseAddrPort("127.0.0.1:25")}, refusal{at: port80}
-		got := endingsOf(t.Context(), []closure{{unowned, false}, {owned, c.hasHook}}, owners{{At: port80}: "nginx"}, show)
+		got := endingsOf(t.Context(), []refusedCheck{{unowned, false}, {owned, c.hasHook}}, owners{{At: port80}: "nginx"}, show)
 		if _, explains := got[owned]; explains != c.explains {
 			t.Errorf("%s: %v", name, got)
 		}

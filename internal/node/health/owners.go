@@ -15,14 +15,17 @@ type owners map[ports.Server]string
 // update takes the sockets that are open now. findUnits is costly, so it gets only the new ones.
 func (o owners) update(checked map[uint16]bool, open []ports.Server, findUnits func([]ports.Server) owners) {
 	var added []ports.Server
+	isOpen, atPort := map[ports.Server]bool{}, map[uint16][]ports.Server{}
 	for _, s := range open {
+		isOpen[s] = true
+		atPort[s.At.Port()] = append(atPort[s.At.Port()], s)
 		if _, isKnown := o[s]; !isKnown && checked[s.At.Port()] {
 			added = append(added, s)
 		}
 	}
 	maps.DeleteFunc(o, func(old ports.Server, _ string) bool {
 		replaces := func(s ports.Server) bool { return s.Accepts(old.At) || old.Accepts(s.At) }
-		return !checked[old.At.Port()] || !slices.Contains(open, old) && slices.ContainsFunc(open, replaces)
+		return !checked[old.At.Port()] || !isOpen[old] && slices.ContainsFunc(atPort[old.At.Port()], replaces)
 	})
 	if len(added) > 0 {
 		units := findUnits(added)

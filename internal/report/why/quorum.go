@@ -12,8 +12,8 @@ import (
 
 // This file finds for how long an outage lacked a quorum, and why.
 
-// blameQuorum gives the waits for the lease of the hosts that lacked a quorum their missing voters
-// and their whole length. It reports whether there was such a wait.
+// blameQuorum completes the reasons in which a host waited for the lease without a quorum: it adds the
+// missing voters, and corrects the length. It reports whether the incident has such a reason.
 func (s *story) blameQuorum(in *Incident, noQuorum *trouble) (blamed bool) {
 	for i := range in.Reasons {
 		r := &in.Reasons[i]
