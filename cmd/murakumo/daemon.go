@@ -154,7 +154,15 @@ func (s *service) run(ctx context.Context, hangup <-chan os.Signal) error {
 	defer stop()
 	ended, end := context.WithCancel(context.Background())
 	defer end()
+	ctx, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
 	var others errgroup.Group
+	others.Go(func() error {
+		if hasMissedRestart(ended) {
+			interrupt(errRestart) // no effect after a signal
+		}
+		return nil
+	})
 	others.Go(func() error { return s.notify(ended) })
 	others.Go(func() error {
 		s.waitForStop(ctx, ended)

@@ -6,7 +6,9 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
+	"murakumo/internal/host/systemd"
 	"murakumo/internal/node/daemon"
 )
 
@@ -33,4 +35,22 @@ func untilStopped() context.Context {
 		signal.Stop(signals)
 	}()
 	return ctx
+}
+
+// signalsArrive is how long a signal that was sent may need to end a context.
+const signalsArrive = time.Second
+
+// hasMissedRestart reports whether systemd has sent daemon.SignalRestart before untilStopped ran. Go drops that signal
+// until then, and systemd would wait for minutes. A stop cannot be missed: SIGTERM ends a process that does not catch it yet.
+func hasMissedRestart(ctx context.Context) bool {
+	unit := systemd.OwnUnit()
+	if !daemon.IsSupervised() || unit == "" || !systemd.AwaitsEnd(ctx, unit, os.Getpid()) {
+		return false
+	}
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(signalsArrive):
+		return true
+	}
 }

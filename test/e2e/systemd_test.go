@@ -74,6 +74,21 @@ func TestSystemd(t *testing.T) {
 			t.Errorf("hooks ran: %s", hooks)
 		}
 	})
+	t.Run("a restart before the daemon catches signals", func(t *testing.T) {
+		// At the first start, a shell swallows the signal, and only then becomes the daemon.
+		write(t, s.Path("/usr/bin/late"), `#!/bin/sh
+trap 'touch /run/signalled' USR1
+echo waiting >/run/late
+until test -e /run/signalled; do sleep 0.05; done
+exec murakumo -c /etc/murakumo.yml
+`, 0o755)
+		write(t, drop+"/late.conf", "[Service]\nExecStart=\nExecStart=/usr/bin/late\n", 0o644)
+		s.run(t, "sh", "-c", "touch /run/late && systemctl daemon-reload && systemctl restart --no-block murakumo")
+		s.wait(t, "the shell waits", func() string { return contains(s.run(t, "cat", "/run/late"), "waiting") })
+		s.run(t, "timeout", "60", "systemctl", "restart", "murakumo") // systemd would wait for 150 s
+		s.run(t, "sh", "-c", "rm /etc/systemd/system/murakumo.service.d/late.conf && systemctl daemon-reload")
+		s.wait(t, "it is still active", func() string { return want(s.duty(t), "active") })
+	})
 	t.Run("a mistake in the file", func(t *testing.T) {
 		conf := s.Path("/etc/murakumo.yml")
 		good, err := os.ReadFile(conf)

@@ -123,6 +123,12 @@ func IsMainProcess(ctx context.Context, unit string, pid int) bool {
 	return err == nil && found["MainPID"] == strconv.Itoa(pid)
 }
 
+// AwaitsEnd reports whether systemd has sent its signal to the main process of a unit, and waits until that ends.
+func AwaitsEnd(ctx context.Context, unit string, pid int) bool {
+	found, err := ReadOne(ctx, "MainPID,SubState", unit)
+	return err == nil && found["MainPID"] == strconv.Itoa(pid) && found["SubState"] == "stop-sigterm"
+}
+
 // FindUnits returns the services that systemd has loaded and whose start command matches.
 func FindUnits(ctx context.Context, matches func(command []string) bool) (units []string, err error) {
 	all, err := Read(ctx, "ExecStart", "*.service")
