@@ -85,7 +85,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	case c.WasDownHere && !c.HasSuccess() && len(unproven) == 0: // a changed check has a problem of its own
 		all = append(all, problem.Untested.With(c.arguments(Test{}, nil)))
 	}
-	all = append(all, c.glitches(counting)...)
+	all = append(all, c.glitches(counting, len(all) > 0)...)
 	if wrong := selectTests(unproven, Test.isConfirmed); len(wrong) > 0 {
 		p := problem.NeverReached.With(c.arguments(wrong[0], wrong))
 		if !wrong[0].Answered { // after an answer, the advice of the row fits

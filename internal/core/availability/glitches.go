@@ -31,14 +31,23 @@ func (g *Glitches) recent(now time.Time) []time.Time {
 	return slices.DeleteFunc(slices.Clone(g.times), func(at time.Time) bool { return now.Sub(at) >= GlitchWindow })
 }
 
-// glitches returns a problem if the tests have more of them than one hiccup of the service and one lost packet explain.
-func (c ClientCheck) glitches(tests []Test) []problem.Problem {
+// glitches returns a warning if the tests have more of them than one hiccup of the service and one lost packet
+// explain. Fewer are information, unless the tests have another problem, which says more.
+func (c ClientCheck) glitches(tests []Test, hasOtherProblem bool) []problem.Problem {
 	count, failure := 0, ""
 	for _, t := range selectTests(tests, func(t Test) bool { return t.Glitches > 0 }) {
 		count, failure = count+t.Glitches, t.GlitchError
 	}
-	if count <= len(tests)+1 {
-		return nil
+	switch arguments := c.arguments(Test{Error: failure}, nil); {
+	case count > len(tests)+1:
+		return []problem.Problem{problem.FailsAtTimes.With(arguments)}
+	case count > 0 && !hasOtherProblem:
+		return []problem.Problem{problem.FailedLately.With(arguments)}
 	}
-	return []problem.Problem{problem.FailsAtTimes.With(c.arguments(Test{Error: failure}, nil))}
+	return nil
+}
+
+// IsGlitch reports whether a problem is about earlier tests. It says nothing of the present state.
+func IsGlitch(code problem.Code) bool {
+	return code == problem.FailsAtTimes.Code || code == problem.FailedLately.Code
 }

@@ -40,7 +40,7 @@ type Standing struct {
 	Lost netip.Addr
 	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool
-	// FromLastGood reports that Since is only the last good check or poll.
+	// FromLastGood reports that Since is only the last good check, poll or heartbeat.
 	FromLastGood bool
 	// Unnoticed is by how much the state may have begun after Since then. Package doctor sets it.
 	Unnoticed time.Duration
@@ -260,7 +260,8 @@ func (j judge) vacant(s roster.Service) Standing {
 		}
 		if since := j.Silent[c.Address]; c.Role == roster.Active && since.After(standing.Since) {
 			standing.Since, standing.Lost = since, c.Address
-			standing.OrEarlier = !s.HasDuty() // without heartbeats, a host is missed some seconds after its end
+			standing.OrEarlier = !s.HasDuty()   // without heartbeats, a host is missed some seconds after its end
+			standing.FromLastGood = s.HasDuty() // it can have served after its last heartbeat
 		}
 	}
 	return standing

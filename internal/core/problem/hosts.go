@@ -79,7 +79,7 @@ var (
 	})
 	Dead = Define[Silence](Row{
 		Code: "dead", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true, Alert: "MurakumoNodeLost",
-		Title: "{host} is dead", Remedy: lookThere + forget,
+		Title: "{host} is dead or cut off", Remedy: lookThere + forget,
 	})
 	DeadReplaced = Dead.If("a living host has its name", Row{
 		Title: "{host} at {address} is dead", Reason: nameTaken, Remedy: forgetReplaced,
@@ -99,7 +99,7 @@ var (
 	})
 	DeadTogether = Define[Silence](Row{
 		Code: "dead-together", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Spread: Shared, Journaled: true, Alert: "MurakumoNodeLost",
-		Title: "{host} are dead",
+		Title: "{host} are dead or cut off",
 		Remedy: "They failed together, so look at what they share, such as a switch or their power. " +
 			"They may reach each other, and serve clients there: ask one of them.",
 	})

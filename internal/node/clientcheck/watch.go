@@ -72,7 +72,8 @@ func (w *watch) continueFrom(before *watch) {
 		return
 	}
 	w.wasDown = before.wasDown
-	w.neverFailed = before.expected == working && len(before.replies) > 0 && before.failingTesters() == 0 && len(before.problems) == 0
+	hadFault := slices.ContainsFunc(before.problems, func(p problem.Problem) bool { return p.Code != problem.FailedLately.Code })
+	w.neverFailed = before.expected == working && len(before.replies) > 0 && before.failingTesters() == 0 && !hadFault
 }
 
 // note takes the reply of a tester.
@@ -203,7 +204,7 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 		return w.problems[i].Since
 	}
 	replaces := slices.ContainsFunc(w.problems, func(known problem.Problem) bool {
-		return known.Code != problem.FailsAtTimes.Code && known.Code != problem.ReachedEarly.Code // these stand beside others
+		return !availability.IsGlitch(known.Code) && known.Code != problem.ReachedEarly.Code // these stand beside others
 	})
 	isUndated := isUntested(p) && p.Since.IsZero()
 	if isUndated || replaces && p.Since.Before(w.judged) {

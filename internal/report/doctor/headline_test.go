@@ -27,7 +27,7 @@ func TestHeadline(t *testing.T) {
 		{[]string{"stopped web-2", "dead db-1", "service db db-1:inactive db-2:standby web-3:standby", "exclusive db"},
 			"critical|db is DOWN|mrkmctl why db|Cause: "},
 		{[]string{"service shop web-1:standby web-2:starting"}, "critical|shop is DOWN|mrkmctl why shop|Cause: web-2 is taking over shop|"},
-		{append(many, "dead web-3"), "critical|200 of 203 services are down|mrkmctl why|Cause: web-3 is dead|What to do: "},
+		{append(many, "dead web-3"), "critical|200 of 203 services are down|mrkmctl why|Cause: web-3 is dead or cut off|What to do: "},
 		{[]string{"service db db-1:inactive", "service queue db-1:inactive"}, "critical|db and queue are DOWN|mrkmctl why"},
 		{[]string{"service db db-1:inactive", "service queue db-1:inactive", "service shop db-1:inactive"}, "critical|All 3 services are down|"},
 		{[]string{fmt.Sprintf(listener, "web-1"), fmt.Sprintf(listener, "web-2"), "raise web-1 no-backend listener=front", "raise web-2 no-backend listener=front"},
@@ -37,7 +37,7 @@ func TestHeadline(t *testing.T) {
 		{[]string{`facts db-2 {"standings": {"db": {"role": "halted"}}}`}, "info|All 3 services work, but the replica of db on db-2 follows no primary yet"},
 		{[]string{`facts db-1 {"resolver": true}`, "raise web-1 deleted alias=api", "raise web-2 deleted alias=api", "raise db-1 service-name-lost service=api"},
 			"warning|DNS on db-1 is degraded|mrkmctl why|Cause: api is in the configuration of web-1, but mrkmctl delete has removed it there; the same on web-2|"},
-		{[]string{"dead web-2"}, "warning|web-2 is dead, so shop has no standby"},
+		{[]string{"dead web-2"}, "warning|web-2 is dead or cut off, so shop has no standby"},
 	} {
 		s := newStory(t)
 		for _, line := range c.story {
@@ -143,7 +143,7 @@ func TestDeadSinceIsABound(t *testing.T) {
 
 func TestSeverityInJSON(t *testing.T) {
 	text, err := json.Marshal(NewFinding(problem.Dead.With(problem.Silence{}), "web-1"))
-	if err != nil || !strings.HasPrefix(string(text), `{"severity":"warning","severe":true,"title":"web-1 is dead"`) {
+	if err != nil || !strings.HasPrefix(string(text), `{"severity":"warning","severe":true,"title":"web-1 is dead or cut off"`) {
 		t.Errorf("%s %v", text, err)
 	}
 }

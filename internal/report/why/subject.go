@@ -66,7 +66,7 @@ func Overview(s Subject, a doctor.Assessment, h History, now time.Time) Answer {
 
 // hasListenerFinding reports whether a finding is about a listener, or about a client check that fails there.
 func (s Subject) hasListenerFinding(f doctor.Finding) bool {
-	isOfCheck := slices.Contains(problem.OfClientChecks, f.Code) || f.Code == problem.FailsAtTimes.Code
+	isOfCheck := slices.Contains(problem.OfClientChecks, f.Code) || availability.IsGlitch(f.Code)
 	return f.IsOfListener(s.Name) || isOfCheck && slices.Contains(s.TestedBy, f.Alias)
 }
 

@@ -177,7 +177,7 @@ func TestPowerFlickers(t *testing.T) {
 			c.Within(15*time.Second, "the one that is back takes over", func() string { return c.Acts(back) })
 			time.Sleep(15 * time.Second)
 			found, err := witness.Core().Doctor(t.Context())
-			if want := missing + " is dead (since "; err != nil || !strings.Contains(found.Text(), want) || strings.Contains(found.Text(), "listener") {
+			if want := missing + " is dead or cut off (since "; err != nil || !strings.Contains(found.Text(), want) || strings.Contains(found.Text(), "listener") {
 				t.Errorf("%v, want %q and no listener in\n%s", err, want, found.Text())
 			}
 		}

@@ -82,6 +82,17 @@ func hasState(t *testing.T, h *sim.Host, want availability.State, texts ...strin
 	}
 }
 
+// hasRecovered returns "" if a host shows the service as up, and at most the information that a test has failed.
+func hasRecovered(t *testing.T, h *sim.Host) func() string {
+	return func() string {
+		all := h.Core().Assess(t.Context()).All()
+		if len(all) == 1 && all[0].Code == problem.FailedLately.Code && all[0].Severity() == problem.Info {
+			return hasState(t, h, availability.Up, all[0].Text)()
+		}
+		return hasState(t, h, availability.Up)()
+	}
+}
+
 // wantTesters checks that these hosts, and no others, test about once a second.
 func wantTesters(t *testing.T, c *sim.Cluster, testers ...int) {
 	t.Helper()
@@ -209,7 +220,7 @@ func TestNotifyScriptFails(t *testing.T) {
 		c.World.SetWays(nil)
 		runHook(false)
 		opened := time.Now()
-		c.Within(3*time.Second, "up", hasState(t, c.Hosts[2], availability.Up))
+		c.Within(3*time.Second, "up", hasRecovered(t, c.Hosts[2]))
 		time.Sleep(time.Second)
 		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), lead)
 		return active
@@ -226,7 +237,7 @@ func TestTestersDisagree(t *testing.T) {
 		c.Holds(20*time.Second, "degraded", isDegraded)
 		c.World.SetWays(nil)
 		opened := time.Now()
-		c.Within(recovered+time.Second, "up", hasState(t, c.Hosts[2], availability.Up))
+		c.Within(recovered+time.Second, "up", hasRecovered(t, c.Hosts[2]))
 		time.Sleep(time.Second)
 		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Degraded, blocked, opened), "server-02 cannot reach mysql-server")
 
@@ -291,12 +302,12 @@ func TestOnlyTesterFails(t *testing.T) {
 	}
 }
 
-// TestSingleFailure: one failed test changes nothing.
+// TestSingleFailure: one failed test changes no state.
 func TestSingleFailure(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		blockAt(c, c.Hosts[0], sim.Refused)
 		time.AfterFunc(time.Second, func() { c.World.SetWays(nil) })
-		c.Holds(5*time.Second, "up", hasState(t, c.Hosts[0], availability.Up))
+		c.Holds(5*time.Second, "up", hasRecovered(t, c.Hosts[0]))
 		return c.Hosts[0]
 	})
 }
@@ -557,7 +568,7 @@ func TestWrongHealthCheck(t *testing.T) {
 	})
 }
 
-// TestSomeRequestsFail: no two tests in a row fail, so the service is never down. It is not green either. One hiccup is.
+// TestSomeRequestsFail: no two tests in a row fail, so the service is never down. It has a warning, but not after one hiccup.
 func TestSomeRequestsFail(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active := c.Hosts[0]
@@ -570,7 +581,7 @@ func TestSomeRequestsFail(t *testing.T) {
 			time.Sleep(3 * time.Second)
 		}
 		hiccup()
-		c.Holds(5*time.Second, "one hiccup is no problem", isGreen)
+		c.Holds(5*time.Second, "one hiccup is no warning", hasRecovered(t, active))
 		for range 10 {
 			if hiccup(); warns() != "" {
 				t.Fatal(warns())

@@ -100,7 +100,7 @@ func TestSilentHostTakesNothingOver(t *testing.T) {
 			time.Sleep(time.Until(begin.Add(after * time.Second)))
 			for _, h := range []*sim.Host{c.Hosts[0], c.Hosts[2]} {
 				found := h.Core().Problems(t.Context())
-				if len(found) != 1 || found[0].Text != "server-02 does not respond" && found[0].Text != "server-02 is dead" {
+				if len(found) != 1 || found[0].Text != "server-02 does not respond" && found[0].Text != "server-02 is dead or cut off" {
 					t.Errorf("%v after its end, %s finds: %+v", after, h.Addr, found)
 				}
 				for _, n := range h.Core().Assess(t.Context()).Services[0].Candidates {

@@ -133,3 +133,21 @@ func TestSlowTakeoverCountsFromDeath(t *testing.T) {
 		return c.Hosts[2] // when the hook has had its time
 	})
 }
+
+// TestLengthFromLastHeartbeat: a host can serve for seconds after its last heartbeat, so the headline hedges while that matters.
+func TestLengthFromLastHeartbeat(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		headlineAfter := func(d time.Duration) string {
+			time.Sleep(d)
+			return c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now())
+		}
+		c.Hosts[1].Break()
+		c.Hosts[2].Break()
+		time.Sleep(time.Minute)
+		c.Hosts[0].Kill()
+		wantWords(t, headlineAfter(20*time.Second), "is DOWN for up to 20 s")
+		wantWords(t, headlineAfter(5*time.Minute), "is DOWN for 5 min")
+		c.Hosts[2].Mend()
+		return c.Hosts[2]
+	})
+}
