@@ -45,9 +45,16 @@ func (d *dutyStep) takesBack() bool {
 	return d.rule.TakesBack && !d.at.Healthy && isRecent && !wasTaken && !slices.ContainsFunc(d.at.Others, d.maySucceed)
 }
 
-// maySucceed reports whether a candidate can take the released duty, or can have done so and fallen silent.
+// maySucceed reports whether a candidate can take the released duty, or can have done so unheard.
+// Its record proves the opposite only with a fresh heartbeat from after the release.
 func (d *dutyStep) maySucceed(c Candidate) bool {
+	wasHeardSince := c.Heartbeat.After(d.LastRelease.At)
 	wasGone := slices.Contains(d.LastRelease.Gone, c.Owner)
-	staysGone := d.isGone(c) && !c.Heartbeat.After(d.LastRelease.At)
-	return c.Healthy && !c.Left && !(wasGone && staysGone)
+	staysGone := d.isGone(c) && !wasHeardSince
+	isHeardNow := d.showsItself(c, 2)
+	isKnownToFail := !c.Healthy && !c.Stale && wasHeardSince && isHeardNow
+	return !c.Left && !(wasGone && staysGone) && !isKnownToFail
 }
+
+// heardAllAt returns when each candidate should have sent a heartbeat after the release.
+func (d *dutyStep) heardAllAt() time.Time { return d.LastRelease.At.Add(d.rule.TakeoverAfter / 8) }

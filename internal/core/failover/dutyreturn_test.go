@@ -82,7 +82,33 @@ func TestDutyTakesBack(t *testing.T) {
 			f.run(2 * time.Second)
 			fail(f, 0, 1, 2)
 		}},
-		"a freeze delays it": {play: func(f *fleet) {
+		"the third one recovers unheard": {holders: []int{2}, play: func(f *fleet) {
+			fail(f, 2)
+			f.run(3 * time.Second)
+			f.cut[[2]int{2, 0}], f.nodes[2].Healthy = true, true
+			f.run(700 * time.Millisecond)
+			fail(f, 0, 1)
+		}},
+		"the second one recovers unheard during a freeze": {holders: []int{1}, play: func(f *fleet) {
+			f.nodes[0].frozen = true
+			fail(f, 0, 1, 2)
+			f.run(time.Second)
+			f.cut[[2]int{1, 0}], f.nodes[1].Healthy = true, true
+			f.run(5 * time.Second)
+			f.nodes[0].frozen = false
+		}},
+		"the third one was gone, is heard for a moment, and takes over unheard": {holders: []int{2}, play: func(f *fleet) {
+			fail(f, 2)
+			f.cut[[2]int{2, 0}] = true
+			f.run(10 * time.Second)
+			f.nodes[0].frozen, f.cut[[2]int{2, 0}] = true, false
+			fail(f, 0, 1)
+			f.run(2 * time.Second)
+			f.cut[[2]int{2, 0}], f.nodes[2].Healthy = true, true
+			f.run(5 * time.Second)
+			f.nodes[0].frozen = false
+		}},
+		"a freeze lasts too long": {play: func(f *fleet) {
 			f.nodes[0].frozen = true
 			fail(f, 0, 1, 2)
 			f.run(takeBackWithin)

@@ -33,6 +33,9 @@ func (d *dutyStep) next() (first time.Time, rests bool) {
 	at(d.Started.Add(d.rule.TakeoverAfter))
 	at(d.RetryAt)
 	at(d.thawEnds())
+	if d.rule.TakesBack {
+		at(d.heardAllAt())
+	}
 	at(d.DoubtSince.Add(doubtFor))
 	at(d.unreachableAt())
 	if d.hasDuty() {

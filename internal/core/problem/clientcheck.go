@@ -43,10 +43,12 @@ var (
 			"This warning ends at most 30 s after the last failure.",
 	})
 	// FailedLately is the first sign of that. A single failure looks the same, so it raises no alert.
+	// The journal has those failures that change the state.
 	FailedLately = Define[Tests](Row{
 		Code: "failed-lately", Kind: KindService, Severity: Info, Journaled: true,
 		Title: "the client-check of {alias} has failed within the last 30 s", Reason: "{detail}",
-		Remedy: "A later test has succeeded. If you do not know the reason, look for that error in the log of the service: a share of its requests may fail.",
+		Remedy: "A later test has succeeded. If you do not know the reason, look for that error in the log of the service on {host}, or on the host before it. " +
+			"A share of its requests may fail.",
 	})
 	// StillUnreached has the harm of the problem before it.
 	StillUnreached = Define[Tests](Row{

@@ -73,7 +73,7 @@ type Row struct {
 	// Flickers is for faults that pause while their cause lasts, such as a limit that each leaving
 	// client lifts for a moment. Their first pause already makes them [Intermittent].
 	Flickers bool `json:"-"`
-	// Journaled reports that the journal has the fault as an event of its own, such as unhealthy, or has no need of it.
+	// Journaled reports that the journal has the fault as an event of its own, such as unhealthy.
 	Journaled bool `json:"-"`
 	// Alert is the Prometheus alert that has the problem. MurakumoProblem leaves it out while that
 	// alert is pending or fires.

@@ -123,7 +123,7 @@ func IsMainProcess(ctx context.Context, unit string, pid int) bool {
 	return err == nil && found["MainPID"] == strconv.Itoa(pid)
 }
 
-// AwaitsEnd reports whether systemd has sent its signal to the main process of a unit, and waits until that ends.
+// AwaitsEnd reports whether systemd is waiting for the end of the main process of a unit, after it has sent its signal.
 func AwaitsEnd(ctx context.Context, unit string, pid int) bool {
 	found, err := ReadOne(ctx, "MainPID,SubState", unit)
 	return err == nil && found["MainPID"] == strconv.Itoa(pid) && found["SubState"] == "stop-sigterm"

@@ -49,7 +49,7 @@ type healthCheck struct {
 	cfg    atomic.Pointer[config.HealthCheck] // the present one
 	push   atomic.Pointer[check.Push]         // takes the reports of applications; nil: it has a probe
 	last   atomic.Pointer[control.CheckResult]
-	good   atomic.Pointer[time.Time] // when the last successful one began
+	good   atomic.Pointer[time.Time] // when the last successful one began, or the daemon resumed as healthy
 	failed atomic.Pointer[failedAt]  // the error of the last one, if it has an address
 }
 
@@ -74,7 +74,7 @@ func (c *Checks) Apply(cfg *config.Config, kept state.Kept) {
 func (c *Checks) add(cfg config.HealthCheck, resume failover.Health) {
 	h := new(healthCheck)
 	h.cfg.Store(&cfg)
-	if resume == failover.Healthy { // if no check confirms that, the outage has begun by now
+	if resume == failover.Healthy { // if no check confirms that, the outage counts from now
 		h.good.Store(new(time.Now()))
 	}
 	h.HealthDriver = failover.NewHealthDriver(failover.HealthDriver{

@@ -37,6 +37,8 @@ func TestHeadline(t *testing.T) {
 		{[]string{`facts db-2 {"standings": {"db": {"role": "halted"}}}`}, "info|All 3 services work, but the replica of db on db-2 follows no primary yet"},
 		{[]string{`facts db-1 {"resolver": true}`, "raise web-1 deleted alias=api", "raise web-2 deleted alias=api", "raise db-1 service-name-lost service=api"},
 			"warning|DNS on db-1 is degraded|mrkmctl why|Cause: api is in the configuration of web-1, but mrkmctl delete has removed it there; the same on web-2|"},
+		{[]string{"raise web-1 failed-lately alias=shop"}, "info|All 3 services work, but the client-check of shop has failed within"},
+		{[]string{"raise web-1 failed-lately alias=shop", "raise db-1 catching-up alias=db"}, "info|All 3 services work, but no replica of db"},
 		{[]string{"dead web-2"}, "warning|web-2 is dead or cut off, so shop has no standby"},
 	} {
 		s := newStory(t)

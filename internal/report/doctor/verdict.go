@@ -28,7 +28,7 @@ type Verdict struct {
 	Also []Finding `json:"also,omitempty"`
 	// OrEarlier reports that the state may have begun before Since.
 	OrEarlier bool `json:"or_earlier,omitempty"`
-	// OrLater reports that Since is only the last good check or poll, and that the state may have begun much later.
+	// OrLater reports that Since is only the last good check, poll or heartbeat, and that the state may have begun much later.
 	OrLater bool `json:"or_later,omitempty"`
 	// First is since when the first of several subjects has had the state, if that is much earlier.
 	First time.Time `json:"first,omitzero"`
@@ -54,8 +54,11 @@ func (a Assessment) Verdict() Verdict {
 	if news := a.ClusterNews(); news != nil {
 		return *news
 	}
-	if len(a.findings) == 0 {
-		return a.verdictWithoutProblems()
+	isPresent := func(f Finding) bool { return f.Code != problem.FailedLately.Code }
+	if !slices.ContainsFunc(a.findings, isPresent) {
+		if v := a.verdictWithoutProblems(); len(a.findings) == 0 || v.Level != LevelOK {
+			return v
+		}
 	}
 	worst := a.listed[0]
 	v := Verdict{Level: Level(worst.Severity().String()), Text: worst.Title + others(a.listed), Next: "mrkmctl why"}

@@ -149,7 +149,7 @@ func (s *States) Update(look Look) []Entry {
 		if before.isVacancy() && c.isVacancy() && look.Started[c.Name] { // no look has seen that service
 			s.noteEnd(c.Subject, before, look.Time)
 			before.since, before.harmed, before.afterService = look.Time, c.code != "", look.ServedHere[c.Name]
-			before.orEarlier, before.unnoticed = true, 0 // so perhaps no client has either
+			before.orEarlier, before.unnoticed = true, 0 // that service may have been too short for clients
 		}
 		goesOn := isOld && before.differsAtMostInManner(c.condition)
 		if goesOn && !before.isOutdatedBy(c.manner, look.Time) {

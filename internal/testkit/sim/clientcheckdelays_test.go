@@ -97,7 +97,7 @@ func TestSomeTestsTimeOut(t *testing.T) {
 			time.Sleep(4 * time.Second)
 		}
 		hiccup(5 * time.Second)
-		c.Holds(time.Second, "status has the error", hasState(t, active, availability.Up, "has failed within the last 30 s: reading the response"))
+		c.Holds(time.Second, "a finding has the error", hasState(t, active, availability.Up, "has failed within the last 30 s: reading the response"))
 		c.Holds(25*time.Second, "one outage is over at once", hasRecovered(t, active))
 		c.Holds(10*time.Second, "it is forgotten", hasState(t, active, availability.Up))
 		hiccup(time.Second)
