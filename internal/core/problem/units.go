@@ -34,7 +34,7 @@ var (
 	UnitDown = Define[Unit](Row{
 		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,
 		Explains: OfClientChecks,
-		Title:    "the unit {unit} of {alias} does not run on {host}", Reason: "{detail}",
+		Title:    "the unit {unit} of {alias} is not active on {host}", Reason: "{detail}", // its process may run during a start
 		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnitLog,
 	})
 	UnitDisplaced = UnitDown.If("the file no longer has the unit", Row{
@@ -44,7 +44,6 @@ var (
 		Remedy: "Wait for its start. If that fails and a standby is ready, the service moves. " + seeUnit,
 	})
 	UnitBusy = UnitDown.If("systemd starts or stops the unit", Row{
-		Title:   "the unit {unit} of {alias} is not active on {host}", // its process may run
 		Remedy:  "There is no automatic failover while systemd starts or stops it. Repair what that waits for: a command of the unit, or a job that systemctl list-jobs shows. " + seeUnit,
 		TryMove: true,
 	})

@@ -26,6 +26,7 @@ import (
 //	                              follow-: it follows another tool, and STATE can be chosen
 //	exclusive NAME …
 //	dead|stopped|removed|silent|deaf HOST …
+//	rare-beats HOST…              their heartbeats are 6 s apart
 //	heard HOST DURATION           its last heartbeat came so long before it was missing
 //	watched HOST …                the host that looks had its heartbeats
 //	drained HOST …                its last records say so
@@ -118,6 +119,8 @@ func (s *story) read(line string) {
 			s.t.Fatalf("%s: %v", line, err)
 		}
 		s.host(words[1]).Heard = began.Add(-before)
+	case "rare-beats":
+		each(func(h *Host) { h.BeatsEvery = 6 * time.Second })
 	case "refuses":
 		each(func(h *Host) { h.Machine = Refuses })
 	case "untold":

@@ -234,9 +234,8 @@ func troubleIncident(p *trouble, stories []*story) *Incident {
 	}
 	serves := func(host netip.Addr) bool { return served(stories, p.Alias, host, p.from) }
 	isUntested := p.Severity == problem.Unknown && p.Alias != "" && slices.ContainsFunc(p.hosts, serves)
-	wasCutOff := func(host netip.Addr) bool { return serves(host) && stories[0].cuts(host, p.span) != nil }
-	isMute := p.Spread == problem.Path && slices.ContainsFunc(p.hosts, wasCutOff)
-	in.Unsure = isUntested || isMute || p.Severity >= problem.Warning && slices.ContainsFunc(p.Peers, serves)
+	hitsServer := slices.ContainsFunc(p.Peers, serves) || p.Spread == problem.Path && slices.ContainsFunc(p.hosts, serves)
+	in.Unsure = isUntested || p.Severity >= problem.Warning && hitsServer
 	return in
 }
 

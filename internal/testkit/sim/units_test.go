@@ -244,7 +244,7 @@ func TestUnitDoesNotStartAgain(t *testing.T) {
 		c.Hosts[0].EditUnit("server", func(u *sim.Unit) { kill(u); u.StartFails = "ExecStart exited with status 1" })
 		time.Sleep(15 * time.Second)
 		wantWords(t, whyText(t, c.Hosts[2]), "mysql-server has failed on server-01: server: ExecStart", "!failed to take over")
-		wantWords(t, historyOn(t, c.Hosts[2], sim.Service, time.Now().Add(-20*time.Second)).Text(), "does not run on server-01: at first: its main process was killed by signal 9; later: ExecStart")
+		wantWords(t, historyOn(t, c.Hosts[2], sim.Service, time.Now().Add(-20*time.Second)).Text(), "is not active on server-01: at first: its main process was killed by signal 9; later: ExecStart")
 		return c.Hosts[1]
 	})
 }

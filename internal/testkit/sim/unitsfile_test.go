@@ -103,7 +103,7 @@ func TestUnitDiesAfterTypo(t *testing.T) {
 		h.EditUnit("server", kill)
 		began := time.Now()
 		time.Sleep(20 * time.Second)
-		wantInWhy(t, c.Hosts[1], "is DOWN", "the unit server of "+sim.Service+" does not run on server-01", "the file no longer has it")
+		wantInWhy(t, c.Hosts[1], "is DOWN", "the unit server of "+sim.Service+" is not active on server-01", "the file no longer has it")
 		ended := time.Now()
 		reload("server")
 		wantWords(t, wantPeriod(t, c.Hosts[1], availability.Down, began, ended), "1 outage", "!a unit has ended: sever")

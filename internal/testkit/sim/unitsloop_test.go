@@ -82,7 +82,7 @@ func TestUnitDiesAtEachStart(t *testing.T) {
 		becomesUp(t, c, 4*time.Second)
 		time.Sleep(2 * time.Second)
 		text := wantPeriod(t, c.Hosts[2], availability.Down, began, ended)
-		wantWords(t, text, "1 outage", "the unit server of mysql-server does not run on server-01")
+		wantWords(t, text, "1 outage", "the unit server of mysql-server is not active on server-01")
 		return c.Hosts[0]
 	})
 }
@@ -130,7 +130,7 @@ func TestUnitThatTestersDoNotNeed(t *testing.T) {
 		}
 		becomesUp(t, c, 4*time.Second)
 		time.Sleep(2 * time.Second)
-		wantWords(t, historySince(t, c.Hosts[2], began), "was degraded", "the unit server of mysql-server does not run on server-01", "!was down")
+		wantWords(t, historySince(t, c.Hosts[2], began), "was degraded", "the unit server of mysql-server is not active on server-01", "!was down")
 		return c.Hosts[0]
 	})
 }
