@@ -119,6 +119,9 @@ func (s *Server) observe(ctx context.Context, call func(context.Context) (Answer
 	defer s.mu.Unlock()
 	a.RunID = cmp.Or(a.RunID, before.RunID) // a program may print it for status only
 	a.startedAt = startedAt
+	if a.hasOverwrittenTimeline(before) {
+		a.Timeline, a.Missing = Timeline{}, NoTimeline
+	}
 	s.timelines.exchange(&a, s.timelineFile())
 	a.restarted = a.hasRestarted(before)
 	isNewest := !startedAt.Before(s.baseline.startedAt)
@@ -141,6 +144,14 @@ func (a *Answer) continues(baseline Answer) bool {
 	idlePrimary := a.Offset == baseline.Offset && a.Primary && baseline.Primary
 	sameRun := baseline.number != 0 && isSameRun(a.RunID, baseline.RunID)
 	return sameRun && (advanced || idlePrimary)
+}
+
+// hasOverwrittenTimeline reports whether a client has stored an earlier timeline, as with the keys of a dump.
+// That counts as a deletion. Data that really are older come with another run or another history.
+func (a *Answer) hasOverwrittenTimeline(baseline Answer) bool {
+	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.number
+	isSameHistory := a.HistoryID != "" && a.HistoryID == baseline.HistoryID
+	return isEarlier && isSameHistory && a.RunID != "" && a.continues(baseline)
 }
 
 // hasRestarted reports whether a primary has restarted by itself since the baseline, and accepts

@@ -27,3 +27,28 @@ func TestTimelinesCannotBeWritten(t *testing.T) {
 		t.Errorf("after the repair: %v", all)
 	}
 }
+
+// An earlier timeline is believed, unless all else proves that the data have gone on.
+func TestOverwrittenTimeline(t *testing.T) {
+	const facts = "\nrun r\ndata h"
+	for _, c := range []struct {
+		before, after string
+		want          uint64
+	}{
+		{facts, "1:data: 300" + facts, 2},
+		{facts, "1:data: 50" + facts, 1},
+		{facts, "1:other: 300" + facts, 1},
+		{facts, "1:data: 300\nrun next\ndata h", 1},
+		{facts, "1:data: 300\nrun r\ndata copied", 1},
+		{"\nrun r", "1:data: 300\nrun r", 1},
+		{"\ndata h", "1:data: 300\ndata h", 1},
+	} {
+		f := newFake(t, 1)
+		f.prints("status", "replica 2:data:1@100 200"+c.before)
+		f.poll()
+		f.prints("status", "replica "+c.after)
+		if got := f.poll().Timeline; got != c.want {
+			t.Errorf("%q after %q: timeline %d, want %d", c.after, c.before, got, c.want)
+		}
+	}
+}

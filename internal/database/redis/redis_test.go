@@ -101,6 +101,21 @@ func TestServers(t *testing.T) {
 		first.want("1", "GET", "b")
 		first.want("1", "GET", "c")
 
+		t.Log("somebody brings old keys back, as by SWAPDB or from a dump")
+		present := second.do("GET", timelineKey)
+		first.poll()
+		second.want("OK", "SET", timelineKey, "1:data:")
+		second.want("1", "WAIT", "1", "5000")
+		ok(t, needs.Poll(func() error {
+			if a, b := first.poll().Timeline, second.poll().Timeline; a != 2 || b != 2 {
+				t.Fatalf("the replica has the timeline %d, and the primary %d", a, b)
+			}
+			if got := first.do("GET", timelineKey); got != present {
+				return errors.New(got)
+			}
+			return nil
+		}))
+
 		t.Log("the replica hangs: after a moment it no longer counts as one, so that writes need not wait for it")
 		first.signal(syscall.SIGSTOP)
 		ok(t, needs.Poll(func() error {
