@@ -86,8 +86,10 @@ func (x *search) dateSubjects() {
 			}
 		}
 	}
-	x.extendAcrossHosts()
+	relapses := x.relapses()
+	x.extendAcrossHosts(relapses)
 	x.shortenOutages()
+	x.hedgeRelapses(relapses)
 }
 
 // datedBy returns a standing with the beginning of a period.
@@ -117,7 +119,7 @@ func (x *search) shortenOutages() {
 }
 
 // extendAcrossHosts dates an outage or a degraded time from its beginning on an earlier active host.
-func (x *search) extendAcrossHosts() {
+func (x *search) extendAcrossHosts(except map[availability.Subject]bool) {
 	var ended []availability.Period
 	for _, h := range x.telling() {
 		ended = append(ended, h.Facts.Ended...)
@@ -129,7 +131,7 @@ func (x *search) extendAcrossHosts() {
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {
 		s := x.standings[p.Subject]
-		if s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
+		if !except[p.Subject] && s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
 			x.standings[p.Subject] = datedBy(s, p)
 		}
 	}

@@ -20,6 +20,11 @@ func noteGlitches(all []*Incident, troubles []*trouble) {
 	}
 }
 
+// hasGlitches reports whether the client check of the service failed now and then in a time.
+func (s *story) hasGlitches(when span) bool {
+	return slices.ContainsFunc(troublesOf(s.timeline.events[s.alias]), func(p *trouble) bool { return p.isGlitchIn([]string{s.alias}, when) })
+}
+
 // isGlitchIn reports whether a trouble stands for single failures of one of some aliases in a time. They precede its beginning.
 func (p *trouble) isGlitchIn(aliases []string, when span) bool {
 	failing := span{p.from.Add(-availability.GlitchWindow), p.to}

@@ -306,8 +306,8 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 		}
 	}
 	text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, bounded(o.length(p.now), false, o.atMost), p.clock(o.to))
-	if p.mayBeLonger(o) {
-		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, o.atMost), p.clock(o.to))
+	if isSampled := p.hasGlitches(o.span); isSampled || p.mayBeLonger(o) {
+		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, isSampled || o.atMost), p.clock(o.to))
 	}
 	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), shell.Word(p.Alias))
 }

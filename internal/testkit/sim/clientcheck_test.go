@@ -608,6 +608,7 @@ func TestHistoryOfSomeRequestsFailing(t *testing.T) {
 		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "fails now and then", "!Uptime: 100 %")
 		fail(5 * time.Second)
 		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, about", "was down for about")
+		wantInWhy(t, c.Hosts[1], "was down for about")
 		time.Sleep(15 * time.Minute)
 		begin = time.Now()
 		fail(5 * time.Second)

@@ -106,3 +106,19 @@ func TestSomeTestsTimeOut(t *testing.T) {
 		return active
 	})
 }
+
+// TestHeadlineAfterRelapse: clients were served in between, so the length is not that of both outages.
+func TestHeadlineAfterRelapse(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		blockAt(c, active, sim.Refused)
+		time.Sleep(time.Minute)
+		c.World.SetWays(nil)
+		time.Sleep(2 * time.Second)
+		blockAt(c, active, sim.Refused)
+		time.Sleep(15 * time.Second)
+		wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for about 1")
+		c.World.SetWays(nil)
+		return active
+	})
+}
