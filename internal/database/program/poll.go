@@ -151,7 +151,8 @@ func (a *Answer) continues(baseline Answer) bool {
 func (a *Answer) hasOverwrittenTimeline(baseline Answer) bool {
 	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.number
 	isSameHistory := a.HistoryID != "" && a.HistoryID == baseline.HistoryID
-	return isEarlier && isSameHistory && a.RunID != "" && a.continues(baseline)
+	hasGoneOn := a.RunID != "" && a.continues(baseline)
+	return isEarlier && isSameHistory && hasGoneOn
 }
 
 // hasRestarted reports whether a primary has restarted by itself since the baseline, and accepts
