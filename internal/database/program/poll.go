@@ -151,7 +151,7 @@ func (a *Answer) continues(baseline Answer) bool {
 func (a *Answer) hasOverwrittenTimeline(baseline Answer) bool {
 	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.number
 	isSameHistory := a.HistoryID != "" && a.HistoryID == baseline.HistoryID
-	hasGoneOn := a.RunID != "" && a.continues(baseline)
+	hasGoneOn := a.RunID != "" && a.RunID == baseline.RunID && a.Offset >= baseline.Offset
 	return isEarlier && isSameHistory && hasGoneOn
 }
 

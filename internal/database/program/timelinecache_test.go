@@ -47,8 +47,10 @@ func TestOverwrittenTimeline(t *testing.T) {
 		f.prints("status", "replica 2:data:1@100 200"+c.before)
 		f.poll()
 		f.prints("status", "replica "+c.after)
-		if got := f.poll().Timeline; got != c.want {
-			t.Errorf("%q after %q: timeline %d, want %d", c.after, c.before, got, c.want)
+		for range 2 { // the primary may have died, so that nothing more arrives
+			if got := f.poll().Timeline; got != c.want {
+				t.Errorf("%q after %q: timeline %d, want %d", c.after, c.before, got, c.want)
+			}
 		}
 	}
 }

@@ -23,6 +23,7 @@ type serverState struct {
 	evicts       string   // see evictionPolicy
 	announces    string   // replica-announce-ip; untrusted
 	buffering    bool     // clients use most of the memory
+	unapplied    uint64   // how many commands of a primary or of the append-only file have failed
 	persistence  persistence
 	refused      error // the refusal of a command that a takeover needs
 	unmet        []requirement
@@ -55,6 +56,7 @@ const (
 	replyFsync
 	replyMemory
 	replyAnnounce
+	replyStats
 )
 
 // pollCommands change nothing. Between MULTI and DISCARD, the server only checks whether it would
@@ -72,6 +74,7 @@ var pollCommands = append([]command{
 	replyFsync:       {"CONFIG", "GET", "appendfsync"},
 	replyMemory:      {"INFO", "memory"},
 	replyAnnounce:    {"CONFIG", "GET", "replica-announce-ip"},
+	replyStats:       {"INFO", "stats"},
 	{"MULTI"},
 	{"REPLICAOF", "127.0.0.1", "none"},
 	{"WAIT", "0", "0"},
@@ -115,6 +118,7 @@ func parsePoll(replies []reply) (serverState, error) {
 	}
 	state.BestEffort = bestEffort(state.persistence, replies[replyFsync].text)
 	state.pid, _ = strconv.Atoi(firstField(replies[replyServer].text, "process_id"))
+	state.unapplied, _ = parseNumber(firstField(replies[replyStats].text, "unexpected_error_replies"))
 	state.configFile = firstField(replies[replyServer].text, "config_file")
 	offset, err := state.parseReplication(replies)
 	if err != nil {

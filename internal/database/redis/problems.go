@@ -41,6 +41,26 @@ type announcement struct {
 	Wanted       netip.Addr
 }
 
+var commandsUnapplied = dbreport.Define[unapplied](problem.Row{
+	Code: "redis-commands-unapplied", Severity: problem.Warning,
+	Title:  "the data of {alias} on {host} may differ from what clients have written",
+	Reason: "replicated commands have failed there, and Redis has gone on: unexpected_error_replies is {count}",
+	Remedy: "The log of Redis on {host} has them, with CRITICAL. Give all hosts the same version, databases, modules and rename-command. " +
+		"If {host} is a replica, it then needs a whole copy: see docs/redis.md. A restart of Redis or CONFIG RESETSTAT ends this warning, even if the data still differ.",
+})
+
+type unapplied struct {
+	Alias string
+	Count uint64
+}
+
+// unappliedProblems returns the problem of a server that has skipped commands. Its offset does not show that.
+func unappliedProblems(alias string, state serverState) []problem.Problem {
+	var all dbreport.List
+	all.Add(state.unapplied > 0, commandsUnapplied.With(unapplied{Alias: alias, Count: state.unapplied}))
+	return all
+}
+
 // Compare returns the problems that only a comparison of the hosts of a database shows.
 func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
 	var all dbreport.List

@@ -38,7 +38,7 @@ func (c *controller) Status(ctx context.Context) (program.Answer, error) {
 		c.pending.due.Store(c.pending.withRewrite(dueUpdates(s, state, time.Now()), state))
 		state.Unready = c.unreadyFaults(s, state)
 		state.WriteStamp = c.writes.after(state)
-		c.problems.Replace(slices.Concat(evictionProblems(c.alias, state), announceProblems(c.alias, c.server.self, state)))
+		c.problems.Replace(slices.Concat(evictionProblems(c.alias, state), announceProblems(c.alias, c.server.self, state), unappliedProblems(c.alias, state)))
 		return state.Answer, nil
 	case isRefusal(err, noPrimary): // the server has started with a setting that blocks the poll
 		c.pending.due.Store(&updates{commands: setManaged(requirements)})
