@@ -71,6 +71,13 @@ func TestDutyTakesBack(t *testing.T) {
 			f.run(2 * time.Second)
 			f.cut[[2]int{2, 0}] = true
 		}},
+		"the third one takes over, and releases in vain, too": {holders: []int{2}, play: func(f *fleet) {
+			fail(f, 0, 1)
+			f.run(2 * time.Second)
+			f.nodes[1].Healthy = true
+			f.run(2 * time.Second)
+			fail(f, 1, 2)
+		}},
 		"the third one has long been dead": {holders: []int{0}, play: func(f *fleet) {
 			f.nodes[2].running = false
 			f.run(10 * time.Second)

@@ -187,3 +187,32 @@ func TestHeadlineWithoutLink(t *testing.T) {
 		t.Errorf("the verdict is %s: %s", v.Level, v.Text)
 	}
 }
+
+// The host has found the outage, and has not yet noted that it ends a degraded time.
+func TestOutageAfterDegradedTime(t *testing.T) {
+	s := newStory(t)
+	s.read("raise web-1 unreached alias=shop since=03:29:50")
+	s.read(`facts web-1 {"lasting": [{"kind": "service", "name": "shop", "state": "degraded", "from": "2026-03-01T03:29:00Z"}]}`)
+	s.outcome()
+	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for at least 10 s" {
+		t.Error(got)
+	}
+}
+
+// Only the host that has released a service knows when that was.
+func TestOutageWithoutReportOfLastHost(t *testing.T) {
+	for fault, want := range map[string]string{"untold web-1": "at least 60 s", "untold web-3": "60 s", "stopped web-1": "60 s"} {
+		s := newStory(t)
+		s.read("service shop web-1:inactive db-2:inactive")
+		s.read("service queue db-2:active")
+		s.read(`facts db-2 {"lasting": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:00Z"}]}`)
+		s.read(fault)
+		s.outcome()
+		for _, service := range s.Services {
+			service.Candidates[0].Activation = 1
+		}
+		if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for "+want {
+			t.Errorf("%s: %s", fault, got)
+		}
+	}
+}

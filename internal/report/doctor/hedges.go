@@ -1,15 +1,16 @@
 package doctor
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/roster"
 )
 
-// This file finds the outages that have returned on one host. Tests that hang overlap with those that
-// succeed, so nobody knows just when the pause was, or whether clients have noticed it.
+// This file finds the outages whose beginning is uncertain, so that the headline says so.
 
 // shortPause is the longest pause before a relapse, and by how much its beginning can be wrong.
 const shortPause = 5 * time.Second
@@ -39,11 +40,43 @@ func (x *search) relapses() map[availability.Subject]bool {
 	return all
 }
 
-// hedgeRelapses lets their lengths be wrong in both directions.
+// hedgeRelapses lets their lengths be wrong in both directions. Tests that hang overlap with those
+// that succeed, so nobody knows just when the pause was, or whether clients have noticed it.
 func (x *search) hedgeRelapses(all map[availability.Subject]bool) {
 	for subject := range all {
 		s := x.standings[subject]
 		s.OrEarlier, s.Unnoticed = true, max(s.Unnoticed, shortPause)
 		x.standings[subject] = s
+	}
+}
+
+// hedgeSequels marks the outages that follow another harm on any host. No client may have been served in between.
+func (x *search) hedgeSequels() {
+	for _, h := range x.telling() {
+		for _, p := range slices.Concat(h.Facts.Ended, h.Facts.Lasting) {
+			s := x.standings[p.Subject]
+			isHarm := p.State == availability.Down || p.State == availability.Degraded
+			beganEarlier := s.Since.Sub(p.From) > availability.HandOver
+			hasJustEnded := p.To.IsZero() || s.Since.Sub(p.To) <= shortPause
+			if s.State == availability.Down && isHarm && beganEarlier && hasJustEnded {
+				s.OrEarlier = true
+				x.standings[p.Subject] = s
+			}
+		}
+	}
+}
+
+// hedgeLateNews marks the outages that count from the news of a release. If that host does not respond, its news can have come late, too.
+func (x *search) hedgeLateNews() {
+	for _, service := range x.Services {
+		s := x.standings[availability.OfService(service.Name)]
+		if !s.Vacant || s.Unnoticed > 0 || s.Since.IsZero() {
+			continue
+		}
+		last := slices.MaxFunc(service.Candidates, func(a, b roster.Candidate) int { return cmp.Compare(a.Activation, b.Activation) })
+		if h := x.hosts[last.Address]; last.Activation > 0 && !last.IsGone() && h != nil && h.Untold != nil {
+			s.OrEarlier = true
+			x.standings[s.Subject] = s
+		}
 	}
 }

@@ -90,6 +90,8 @@ func (x *search) dateSubjects() {
 	x.extendAcrossHosts(relapses)
 	x.shortenOutages()
 	x.hedgeRelapses(relapses)
+	x.hedgeSequels()
+	x.hedgeLateNews()
 }
 
 // datedBy returns a standing with the beginning of a period.

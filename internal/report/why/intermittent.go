@@ -2,6 +2,7 @@ package why
 
 import (
 	"slices"
+	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
@@ -46,4 +47,19 @@ func (g *harmGroup) isIntermittent(troubles []*trouble) bool {
 		ended[r.subject] = r
 	}
 	return false
+}
+
+// firstFailure is how long a host can need to notice that a service has never worked there.
+const firstFailure = 4 * time.Second
+
+// failsAgainSoon reports whether the host that took over after an outage had a fault at once. It may have served nobody.
+func (s *story) failsAgainSoon(o *outage) bool {
+	if o.next == nil || o.next.node == o.reasons[0].Node {
+		return false
+	}
+	soon := span{o.to.Add(lookDelay), o.to.Add(firstFailure)}
+	return slices.ContainsFunc(s.ofAlias, func(r *record) bool {
+		isHarm := r.state == availability.Down || r.state == availability.Degraded
+		return isHarm && !r.event.Entry.Vacant && r.event.Node == o.next.node && r.touches(soon)
+	})
 }

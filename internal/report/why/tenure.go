@@ -227,7 +227,7 @@ func (s *story) mayBeLonger(o *outage) bool {
 	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
 		return true
 	}
-	return s.lacksBeginning(o) || s.endsUntested(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+	return s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
 }

@@ -285,3 +285,18 @@ func TestDrainAwaitsCloud(t *testing.T) {
 		})
 	}
 }
+
+// TestTakeoverThatHelpsNobody: with a single tester the service is only degraded then, but the outage may not have ended.
+func TestTakeoverThatHelpsNobody(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next, began := c.Hosts[1], time.Now()
+		blockAt(c, next, sim.Refused)
+		c.Hosts[0].Kill()
+		time.Sleep(20 * time.Second)
+		c.Hosts[0].Start()
+		c.World.SetWays(nil)
+		time.Sleep(10 * time.Second)
+		wantWords(t, historySince(t, next, began), "was down for at least 3", "was degraded")
+		return next
+	})
+}
