@@ -12,8 +12,11 @@ import (
 // because only the check may be wrong. But such a check fails on all nodes at once, so the active one
 // can release the duty for a successor whose own failure is just on its way.
 
-// takeBackWithin is how long after a release that news may come.
-const takeBackWithin = 10 * time.Second
+// takeBackWithin returns how long after a release that news may come: some seconds, and two heartbeats.
+func (r DutyRule) takeBackWithin() time.Duration { return 10*time.Second + 2*r.TakeoverAfter/10 }
+
+// takeBackLook is the time between two steps meanwhile. A heartbeat without news causes none.
+const takeBackLook = 100 * time.Millisecond
 
 // unhealthyRelease is the last release of this node, if its failed check was the reason.
 type unhealthyRelease struct {
@@ -38,23 +41,25 @@ func (d *dutyStep) noteRelease(why cause.Cause) {
 	}
 }
 
-// takesBack reports whether this unhealthy node has just released the duty, and no other one will take it.
-func (d *dutyStep) takesBack() bool {
-	isRecent := d.now.Sub(d.LastRelease.At) < takeBackWithin
+// awaitsSuccessor reports whether this unhealthy node has just released the duty, and no node has taken it.
+func (d *dutyStep) awaitsSuccessor() bool {
+	isRecent := d.now.Sub(d.LastRelease.At) < d.rule.takeBackWithin()
 	wasTaken := d.latest().Activated > d.LastRelease.LastTakeover
-	return d.rule.TakesBack && !d.at.Healthy && isRecent && !wasTaken && !slices.ContainsFunc(d.at.Others, d.maySucceed)
+	return d.rule.TakesBack && !d.at.Healthy && !d.hasDuty() && isRecent && !wasTaken
+}
+
+// takesBack reports whether this node waits for a successor in vain.
+func (d *dutyStep) takesBack() bool {
+	return d.awaitsSuccessor() && !slices.ContainsFunc(d.at.Others, d.maySucceed)
 }
 
 // maySucceed reports whether a candidate can take the released duty, or can have done so unheard.
-// Its record proves the opposite only with a fresh heartbeat from after the release.
+// Its record of a failure counts only with a fresh heartbeat from after the release.
 func (d *dutyStep) maySucceed(c Candidate) bool {
 	wasHeardSince := c.Heartbeat.After(d.LastRelease.At)
 	wasGone := slices.Contains(d.LastRelease.Gone, c.Owner)
 	staysGone := d.isGone(c) && !wasHeardSince
-	isHeardNow := d.showsItself(c, 2)
-	isKnownToFail := !c.Healthy && !c.Stale && wasHeardSince && isHeardNow
+	isHeardNow := d.showsItself(c, 2) // within half of takeover-after
+	isKnownToFail := !c.Healthy && wasHeardSince && isHeardNow
 	return !c.Left && !(wasGone && staysGone) && !isKnownToFail
 }
-
-// heardAllAt returns when each candidate should have sent a heartbeat after the release.
-func (d *dutyStep) heardAllAt() time.Time { return d.LastRelease.At.Add(d.rule.TakeoverAfter / 8) }

@@ -78,6 +78,10 @@ func TestDutyTakesBack(t *testing.T) {
 			f.run(2 * time.Second)
 			fail(f, 1, 2)
 		}},
+		"a newer record of the third one does not arrive": {play: func(f *fleet) {
+			f.nodes[2].Stale = true
+			fail(f, 0, 1, 2)
+		}},
 		"the third one has long been dead": {holders: []int{0}, play: func(f *fleet) {
 			f.nodes[2].running = false
 			f.run(10 * time.Second)
@@ -118,7 +122,7 @@ func TestDutyTakesBack(t *testing.T) {
 		"a freeze lasts too long": {play: func(f *fleet) {
 			f.nodes[0].frozen = true
 			fail(f, 0, 1, 2)
-			f.run(takeBackWithin)
+			f.run(f.rule.takeBackWithin())
 			f.nodes[0].frozen = false
 		}},
 		"the duty has moved in circles, and a node recovers": {holders: []int{1}, play: func(f *fleet) {
@@ -141,5 +145,24 @@ func TestDutyTakesBack(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestDutyAwaitsRareHeartbeats: the third node has failed before, and repeats that only every 12 s.
+func TestDutyAwaitsRareHeartbeats(t *testing.T) {
+	f := newFleet(t, 1, 3, DutyRule{TakeoverAfter: 2 * time.Minute, ActivateTimeout: 8 * time.Second, TakesBack: true})
+	first, second, third := f.nodes[0], f.nodes[1], f.nodes[2]
+	third.Healthy = false
+	f.run(5 * time.Minute)
+	f.send(third)
+	f.run(100 * time.Millisecond)
+	first.Healthy, first.absorbed, second.Healthy = false, true, false
+	f.run(5 * time.Second)
+	if pause := first.state.Wake.Sub(f.now); first.vip || pause > takeBackLook {
+		t.Errorf("it has the VIP: %v; its next step is in %v", first.vip, pause)
+	}
+	f.run(20 * time.Second)
+	if !first.vip {
+		t.Errorf("no node has the VIP\n%s", strings.Join(f.log, "\n"))
 	}
 }

@@ -33,8 +33,8 @@ func (d *dutyStep) next() (first time.Time, rests bool) {
 	at(d.Started.Add(d.rule.TakeoverAfter))
 	at(d.RetryAt)
 	at(d.thawEnds())
-	if d.rule.TakesBack {
-		at(d.heardAllAt())
+	if d.awaitsSuccessor() {
+		at(d.now.Add(takeBackLook))
 	}
 	at(d.DoubtSince.Add(doubtFor))
 	at(d.unreachableAt())
