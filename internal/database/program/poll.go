@@ -147,7 +147,8 @@ func (a *Answer) continues(baseline Answer) bool {
 }
 
 // hasOverwrittenTimeline reports whether a client has stored an earlier timeline, as with the keys of a dump.
-// That counts as a deletion. Data that really are older come with another run or another history.
+// That counts as a deletion. A restart or a copy brings older data with another run or another history.
+// A server that loads an old file while it runs is not noticed: see docs/redis.md.
 func (a *Answer) hasOverwrittenTimeline(baseline Answer) bool {
 	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.number
 	isSameHistory := a.HistoryID != "" && a.HistoryID == baseline.HistoryID

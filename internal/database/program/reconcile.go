@@ -35,7 +35,7 @@ func (s *Server) restoreTimeline(ctx context.Context) error {
 		return err
 	}
 	group := s.requestedSyncGroup()
-	s.Log.Warn("database: the data have lost their timeline, perhaps because somebody deleted all of them; "+
+	s.Log.Warn("database: the data have lost their timeline, perhaps because somebody deleted or replaced them; "+
 		"it is stored again", "alias", s.Alias)
 	var replicas *SyncReplicas
 	if len(group.Hosts) > 0 {

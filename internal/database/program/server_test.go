@@ -50,7 +50,7 @@ echo "$MURAKUMO_NAME $MURAKUMO_ADDRESS" >environment
 		f.on(call, "")
 	}
 	f.Server = New(Options{Command: []string{program, f.dir}, Alias: "cache", Self: self, Synchronous: synchronous, Log: new(logtest.Log).Logger(),
-		OtherHosts: func() []netip.Addr { return []netip.Addr{second, third} }})
+		StateDir: t.TempDir(), OtherHosts: func() []netip.Addr { return []netip.Addr{second, third} }})
 	return f
 }
 

@@ -44,9 +44,10 @@ type announcement struct {
 var commandsUnapplied = dbreport.Define[unapplied](problem.Row{
 	Code: "redis-commands-unapplied", Severity: problem.Warning,
 	Title:  "the data of {alias} on {host} may differ from what clients have written",
-	Reason: "replicated commands have failed there, and Redis has gone on: unexpected_error_replies is {count}",
+	Reason: "Redis has skipped commands of a primary, or of its append-only file: unexpected_error_replies is {count}",
 	Remedy: "The log of Redis on {host} has them, with CRITICAL. Give all hosts the same version, databases, modules and rename-command. " +
-		"If {host} is a replica, it then needs a whole copy: see docs/redis.md. A restart of Redis or CONFIG RESETSTAT ends this warning, even if the data still differ.",
+		"After NOPERM, give the default user all permissions, even if it is off. If {host} is the primary, check the data before you restart anything. " +
+		"If {host} is a replica, it then needs a whole copy: see docs/redis.md. A restart of Redis or CONFIG RESETSTAT resets the count, even if the data still differ.",
 })
 
 type unapplied struct {

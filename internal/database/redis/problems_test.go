@@ -2,6 +2,7 @@ package redis
 
 import (
 	"os"
+	"regexp"
 	"testing"
 )
 
@@ -24,6 +25,25 @@ func TestUnappliedCommand(t *testing.T) {
 			if found := replica.Problems(false); len(found) != want || want > 0 && found[0].Code != commandsUnapplied.Code {
 				t.Errorf("after a write to database %s: %v", database, found)
 			}
+		}
+	})
+}
+
+// With the users of the manual, a start keeps what a script has written.
+func TestUsersOfTheManual(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/redis.md")
+	ok(t, err)
+	users := regexp.MustCompile("(?m)^user default off[^`]*").Find(manual)
+	both(t, func(t *testing.T) {
+		r := prepare(t, 1, "appendonly yes", "appendfsync always", string(users))[0]
+		r.user, r.password = "admin", "PASSWORD"
+		r.start()
+		r.choose()
+		r.want("1", "EVAL", "redis.call('SET', 'a', 1) redis.call('SET', 'b', 1) return 1", "0")
+		r.reboot()
+		r.want("2", "EXISTS", "a", "b")
+		if r.poll(); len(r.Problems(false)) > 0 {
+			t.Error(r.Problems(false))
 		}
 	})
 }

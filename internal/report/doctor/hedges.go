@@ -50,7 +50,7 @@ func (x *search) hedgeRelapses(all map[availability.Subject]bool) {
 	}
 }
 
-// hedgeSequels marks the outages that follow another harm on any host. No client may have been served in between.
+// hedgeSequels marks the outages that follow another harm on any host. Perhaps no client was served in between.
 func (x *search) hedgeSequels() {
 	for _, h := range x.telling() {
 		for _, p := range slices.Concat(h.Facts.Ended, h.Facts.Lasting) {

@@ -221,7 +221,7 @@ func union(a, b []netip.Addr) []netip.Addr {
 	return slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(a, b)), netip.Addr.Compare))
 }
 
-// troubleIncident returns a trouble as an incident. If it blocks packets to or from a host that served an
+// troubleIncident returns a trouble as an incident. If it is a fault of a path to or from a host that served an
 // alias, or keeps that host from testing its service, only the clients know whether they were out.
 func troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
