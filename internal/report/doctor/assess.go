@@ -138,6 +138,7 @@ func Assess(c Cluster) Assessment {
 
 // search is an assessment under way.
 type search struct {
+	hedges
 	Cluster
 	hosts     map[netip.Addr]*Host
 	own       *Host

@@ -216,3 +216,13 @@ func TestOutageWithoutReportOfLastHost(t *testing.T) {
 		}
 	}
 }
+
+// A takeover that has helped nobody can have come just before it.
+func TestOutageThatNoHostHasDated(t *testing.T) {
+	s := newStory(t)
+	s.read("raise web-1 unit-down alias=shop since=03:29:59")
+	s.outcome()
+	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for at least 1 s" {
+		t.Error(got)
+	}
+}

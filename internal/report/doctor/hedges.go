@@ -10,10 +10,23 @@ import (
 	"murakumo/internal/core/roster"
 )
 
-// This file finds the outages whose beginning is uncertain, so that the headline says so.
+// This file finds the outages whose beginning is uncertain, so that the headline says so. Causes do not depend on that.
 
-// shortPause is the longest pause before a relapse, and by how much its beginning can be wrong.
+// shortPause is the longest pause before a relapse, and by how much its beginning can be wrong: tests that hang
+// overlap with those that succeed, so nobody knows just when the pause was.
 const shortPause = 5 * time.Second
+
+// hedges has those outages.
+type hedges struct{ relapsed, mayBeOlder map[availability.Subject]bool }
+
+// withHedges returns a standing with what is uncertain about it.
+func (h hedges) withHedges(s availability.Standing) availability.Standing {
+	s.OrEarlier = s.OrEarlier || h.mayBeOlder[s.Subject]
+	if h.relapsed[s.Subject] {
+		s.OrEarlier, s.Unnoticed = true, max(s.Unnoticed, shortPause)
+	}
+	return s
+}
 
 // relapses returns the subjects that are down because of a host at which an outage had ended shortly before.
 func (x *search) relapses() map[availability.Subject]bool {
@@ -40,16 +53,6 @@ func (x *search) relapses() map[availability.Subject]bool {
 	return all
 }
 
-// hedgeRelapses lets their lengths be wrong in both directions. Tests that hang overlap with those
-// that succeed, so nobody knows just when the pause was, or whether clients have noticed it.
-func (x *search) hedgeRelapses(all map[availability.Subject]bool) {
-	for subject := range all {
-		s := x.standings[subject]
-		s.OrEarlier, s.Unnoticed = true, max(s.Unnoticed, shortPause)
-		x.standings[subject] = s
-	}
-}
-
 // hedgeSequels marks the outages that follow another harm on any host. Perhaps no client was served in between.
 func (x *search) hedgeSequels() {
 	for _, h := range x.telling() {
@@ -59,8 +62,7 @@ func (x *search) hedgeSequels() {
 			beganEarlier := s.Since.Sub(p.From) > availability.HandOver
 			hasJustEnded := p.To.IsZero() || s.Since.Sub(p.To) <= shortPause
 			if s.State == availability.Down && isHarm && beganEarlier && hasJustEnded {
-				s.OrEarlier = true
-				x.standings[p.Subject] = s
+				x.mayBeOlder[p.Subject] = true
 			}
 		}
 	}
@@ -75,8 +77,16 @@ func (x *search) hedgeLateNews() {
 		}
 		last := slices.MaxFunc(service.Candidates, func(a, b roster.Candidate) int { return cmp.Compare(a.Activation, b.Activation) })
 		if h := x.hosts[last.Address]; last.Activation > 0 && !last.IsGone() && h != nil && h.Untold != nil {
-			s.OrEarlier = true
-			x.standings[s.Subject] = s
+			x.mayBeOlder[s.Subject] = true
+		}
+	}
+}
+
+// hedgeUndated marks the outages that are so new that no host has compared them with the time before.
+func (x *search) hedgeUndated(dated map[availability.Subject]bool) {
+	for subject, s := range x.standings {
+		if s.State == availability.Down && !dated[subject] && x.Now.Sub(s.Since) < smallDoubt {
+			x.mayBeOlder[subject] = true
 		}
 	}
 }

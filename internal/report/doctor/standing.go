@@ -86,11 +86,11 @@ func (x *search) dateSubjects() {
 			}
 		}
 	}
-	relapses := x.relapses()
-	x.extendAcrossHosts(relapses)
+	x.hedges = hedges{relapsed: x.relapses(), mayBeOlder: map[availability.Subject]bool{}}
+	x.extendAcrossHosts()
 	x.shortenOutages()
-	x.hedgeRelapses(relapses)
 	x.hedgeSequels()
+	x.hedgeUndated(dated)
 	x.hedgeLateNews()
 }
 
@@ -121,7 +121,7 @@ func (x *search) shortenOutages() {
 }
 
 // extendAcrossHosts dates an outage or a degraded time from its beginning on an earlier active host.
-func (x *search) extendAcrossHosts(except map[availability.Subject]bool) {
+func (x *search) extendAcrossHosts() {
 	var ended []availability.Period
 	for _, h := range x.telling() {
 		ended = append(ended, h.Facts.Ended...)
@@ -133,7 +133,7 @@ func (x *search) extendAcrossHosts(except map[availability.Subject]bool) {
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {
 		s := x.standings[p.Subject]
-		if !except[p.Subject] && s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
+		if !x.relapsed[p.Subject] && s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
 			x.standings[p.Subject] = datedBy(s, p)
 		}
 	}
@@ -200,6 +200,7 @@ func (x *search) subjects(findings []Finding) (all []Standing) {
 		}
 	}
 	for subject, s := range x.standings {
+		s = x.withHedges(s)
 		standing := Standing{Subject: subject, State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, unnoticed: s.Unnoticed, Causes: causes[subject]}
 		standing.OrLater = standing.beginsAfter(s.Since, x.Now)
 		slices.SortStableFunc(standing.Causes, compareCauseFirst)

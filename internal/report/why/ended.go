@@ -55,6 +55,9 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 		return "At " + at + " it became worse: " + worse.text
 	}
 	if next := last(following, p.turnsInto); next != nil {
+		if t.staysHarmed(p) {
+			return "From " + at + " on, clients had this problem instead: " + next.text
+		}
 		return "It ended at " + at + ", and another problem began: " + next.text
 	}
 	isThere := func(peer netip.Addr) bool { return !t.wasAway(peer, p.hosts, p.to) }
@@ -106,6 +109,13 @@ func (t *timeline) lostPrimary(p *trouble, stories []*story) string {
 // endsAround reports whether the look that has ended a trouble is the first one before or after a time.
 func (p *trouble) endsAround(at time.Time) bool {
 	return at.Sub(p.to).Abs() <= sameLook
+}
+
+// staysHarmed reports whether a trouble has harmed clients, and their state was no better after its end.
+func (t *timeline) staysHarmed(p *trouble) bool {
+	return p.Harm() != problem.Harmless && slices.ContainsFunc(t.records[availability.Harmed(p.At(p.hosts[0]))], func(r *record) bool {
+		return r.state == availability.After(p.Harm()) && r.has(p.to.Add(time.Second))
+	})
 }
 
 // turnsInto reports whether a trouble ended as another one of the same kind began about the same thing.

@@ -174,6 +174,9 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 		in.Unsure, in.AtMost = in.Unsure || e.Late, in.AtMost || e.Early || e.Problem().Row.EndsLate
 	}
 	in.AtMost = in.AtMost || g.first.event.Entry.Static // it begins with the last good check
+	if g.hasSingleResets(troubles) {
+		in.Unsure, in.AtMost = true, true
+	}
 	if row.Lasts > 0 {
 		in.Again = append(in.Again, fmt.Sprintf("This problem counts until no client has met it for %s", exactly(row.Lasts)))
 	}

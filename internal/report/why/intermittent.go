@@ -1,6 +1,7 @@
 package why
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -47,6 +48,16 @@ func (g *harmGroup) isIntermittent(troubles []*trouble) bool {
 		ended[r.subject] = r
 	}
 	return false
+}
+
+// hasSingleResets reports whether a listener served some of its clients, and reset others, at the time of its harms.
+func (g *harmGroup) hasSingleResets(troubles []*trouble) bool {
+	return slices.ContainsFunc(troubles, func(p *trouble) bool {
+		isHarmed := func(host netip.Addr) bool {
+			return g.latest[availability.OfListener(p.Arguments["listener"], host)] != nil
+		}
+		return p.Code == problem.ClientsReset.Code && p.touches(g.span) && slices.ContainsFunc(p.hosts, isHarmed)
+	})
 }
 
 // firstFailure is how long a host can need to notice that a service has never worked there.

@@ -305,9 +305,9 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 			reasons = append(reasons, cmp.Or(r.harm(), p.short(r)))
 		}
 	}
-	text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, bounded(o.length(p.now), false, o.atMost), p.clock(o.to))
+	text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, bounded(o.length(p.now), false, p.mayBeShorter(o)), p.clock(o.to))
 	if isSampled := p.hasGlitches(o.span); isSampled || p.mayBeLonger(o) {
-		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, isSampled || o.atMost), p.clock(o.to))
+		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, isSampled || p.mayBeShorter(o)), p.clock(o.to))
 	}
 	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), shell.Word(p.Alias))
 }

@@ -23,6 +23,12 @@ const keptAtMost = restartKeeps + 2*time.Second
 // isOfDaemon reports whether a reason says only that a daemon no longer worked.
 func (r Reason) isOfDaemon() bool { return r.Code == Crashed || r.Code == Stalled || r.Code == Silence }
 
+// mayBeShorter reports whether clients may have been served at either end of an outage. A host without a
+// daemon keeps the virtual IP of an exclusive service until its lease ends, and no host asks for it meanwhile.
+func (s *story) mayBeShorter(o *outage) bool {
+	return o.atMost || s.service.IsExclusive() && o.reasons[0].isOfDaemon() && len(o.unseen) == 0
+}
+
 // unseenParts returns those of an outage, each with the reason that began it.
 func (s *story) unseenParts(o *outage) (all []*lapse) {
 	for i, r := range o.reasons {
