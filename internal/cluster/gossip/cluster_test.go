@@ -41,6 +41,7 @@ type cluster struct {
 	all        []*host
 	incomplete int                  // see knowAll
 	edit       func(*gossip.Config) // changes the configuration of each node; may be nil
+	lifetime   time.Duration        // of the node that has started last
 }
 
 const port = 10870
@@ -75,6 +76,7 @@ func (c *cluster) start(i int, version uint64) {
 	if c.edit != nil {
 		c.edit(&cfg)
 	}
+	c.lifetime = cfg.NodeLifetime
 	g, err := gossip.New(cfg, h.cat)
 	if err != nil {
 		c.t.Fatal(err)
@@ -187,9 +189,10 @@ func within(t *testing.T, limit time.Duration, what string, cond func() error) t
 	}
 }
 
+// settle waits until all nodes agree. The rounds of gossip grow with the lifetime, and so does its limit.
 func (c *cluster) settle() time.Duration {
 	c.t.Helper()
-	return within(c.t, 15*time.Second, "the cluster comes together", func() error { return agree(c.all) })
+	return within(c.t, max(15*time.Second, c.lifetime*3/2), "the cluster comes together", func() error { return agree(c.all) })
 }
 
 func addrs(all []*host) []netip.Addr {
