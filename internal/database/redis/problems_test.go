@@ -45,5 +45,7 @@ func TestUsersOfTheManual(t *testing.T) {
 		if r.poll(); len(r.Problems(false)) > 0 {
 			t.Error(r.Problems(false))
 		}
+		r.user, r.password = "default", "secret"
+		r.want("NOAUTH Authentication required.", "GET", "a")
 	})
 }

@@ -16,8 +16,11 @@ import (
 // overlap with those that succeed, so nobody knows just when the pause was.
 const shortPause = 5 * time.Second
 
-// hedges has those outages.
-type hedges struct{ relapsed, mayBeOlder map[availability.Subject]bool }
+// hedges has the subjects whose outages have an uncertain length.
+type hedges struct {
+	relapsed   map[availability.Subject]bool // "for about"
+	mayBeOlder map[availability.Subject]bool // "for at least"
+}
 
 // withHedges returns a standing with what is uncertain about it.
 func (h hedges) withHedges(s availability.Standing) availability.Standing {
