@@ -45,6 +45,9 @@ type Builtin interface {
 	Reconcile(ctx context.Context) bool
 	// Problems returns the risks that the last Status has found in the settings of the server.
 	Problems() []problem.Problem
+	// FollowAnew is like Follow, but the server gets all data of the primary, even if it could resume where it was.
+	// It keeps the old ones until then, with oldHistory as their [Facts.HistoryID]; "": that is not known.
+	FollowAnew(ctx context.Context, primary netip.Addr) (oldHistory string, err error)
 	// RequestAcks asks the replicas of a primary to report their offsets now. It does not wait for them.
 	RequestAcks(ctx context.Context)
 	// KeepDiscarded saves the data of a halted server before a repair overwrites them, and returns

@@ -73,16 +73,16 @@ func (s *Server) Follow(ctx context.Context, own database.PositionReport, from d
 	if _, err := s.expectHalted(ctx, own); err != nil {
 		return err
 	}
-	anyPosition := func(Answer) bool { return true }
-	return s.followUntil(ctx, from, anyPosition)
-}
-
-// followUntil makes the server follow a primary. It returns when the server receives data from that
-// primary and reached accepts its position.
-func (s *Server) followUntil(ctx context.Context, from database.Source, reached func(Answer) bool) error {
 	if err := s.controller.Follow(ctx, from.Host); err != nil {
 		return err
 	}
+	anyPosition := func(Answer) bool { return true }
+	return s.awaitStream(ctx, from, anyPosition)
+}
+
+// awaitStream is for a server that was told to follow a primary. It returns when the server receives data from that
+// primary and reached accepts its position.
+func (s *Server) awaitStream(ctx context.Context, from database.Source, reached func(Answer) bool) error {
 	s.mu.Lock()
 	s.replica.source = from
 	s.mu.Unlock()
@@ -169,11 +169,25 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (database.Posit
 	s.mu.Lock()
 	s.baseline = Answer{startedAt: time.Now()} // the earlier data of this host no longer count
 	s.mu.Unlock()
-	caughtUp := func(a Answer) bool {
-		return a.systemID == from.SystemID && a.number == from.Timeline && a.Offset >= from.Offset
-	}
-	if err := s.followUntil(ctx, from, caughtUp); err != nil {
+	if err := s.receiveCopy(ctx, from); err != nil {
 		return database.PositionReport{}, fmt.Errorf("copy the data of %v: %w", from.Host, err)
 	}
 	return s.HaltReplication(ctx)
+}
+
+// receiveCopy returns when the server has the data of a primary. A program decides by itself what to transfer.
+func (s *Server) receiveCopy(ctx context.Context, from database.Source) (err error) {
+	var oldHistory string
+	if b, ok := s.controller.(Builtin); ok {
+		oldHistory, err = b.FollowAnew(ctx, from.Host)
+	} else {
+		err = s.controller.Follow(ctx, from.Host)
+	}
+	if err != nil {
+		return err
+	}
+	return s.awaitStream(ctx, from, func(a Answer) bool {
+		isOld := oldHistory != "" && a.HistoryID == oldHistory
+		return !isOld && a.systemID == from.SystemID && a.number == from.Timeline && a.Offset >= from.Offset
+	})
 }

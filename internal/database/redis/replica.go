@@ -47,6 +47,32 @@ func (c *controller) haltedPosition(ctx context.Context, s settings) (program.An
 
 // Follow is part of [program.Controller].
 func (c *controller) Follow(ctx context.Context, primary netip.Addr) error {
+	return c.follow(ctx, primary, func(conn *session, replicaOf command) error { return conn.run(replicaOf) })
+}
+
+// FollowAnew is part of [program.Builtin]. A primary sends all its data to a replica whose history it does not
+// know, and a replica begins a new history when it becomes a primary. It is one only within a
+// transaction, so no client can write to it.
+func (c *controller) FollowAnew(ctx context.Context, primary netip.Addr) (oldHistory string, err error) {
+	err = c.follow(ctx, primary, func(conn *session, replicaOf command) error {
+		if state, err := conn.poll(); err == nil && (state.Primary || state.Loading) { // neither can resume
+			return conn.run(replicaOf)
+		}
+		if err := conn.run(command{"MULTI"}); err != nil { // alone: after a refusal, the other commands would run one by one
+			return err
+		}
+		replies, err := conn.query(command{"REPLICAOF", "NO", "ONE"}, replicaOf, command{"INFO", "replication"}, command{"EXEC"})
+		if err != nil {
+			return err
+		}
+		oldHistory = lastField(replies[len(replies)-1].text, "master_replid")
+		return firstRefusal(replies)
+	})
+	return oldHistory, err
+}
+
+// follow prepares the server to follow a primary that responds, and lets send deliver the command for that.
+func (c *controller) follow(ctx context.Context, primary netip.Addr, send func(conn *session, replicaOf command) error) error {
 	if err := c.port.err(); err != nil {
 		return err
 	}
@@ -64,7 +90,7 @@ func (c *controller) Follow(ctx context.Context, primary netip.Addr) error {
 	return c.server.withSession(ctx, s, func(conn *session) error {
 		err := conn.run(setReplication(s, c.server.self)...)
 		if err == nil {
-			err = conn.run(command{"REPLICAOF", primary.String(), strconv.Itoa(int(s.port))})
+			err = send(conn, command{"REPLICAOF", primary.String(), strconv.Itoa(int(s.port))})
 		}
 		if isRefusal(err, loading) { // perhaps it loads the copy that an earlier call has begun
 			if state, err := conn.poll(); err == nil && state.Source == primary {

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -240,12 +241,16 @@ func (conn *session) query(commands ...command) ([]reply, error) {
 // remaining commands.
 func (conn *session) run(commands ...command) error {
 	replies, err := conn.query(commands...)
+	return cmp.Or(firstRefusal(replies), err)
+}
+
+func firstRefusal(replies []reply) error {
 	for _, r := range replies {
 		if r.err != nil {
 			return r.err
 		}
 	}
-	return err
+	return nil
 }
 
 // read reads the response to a command. depth is how many levels of arrays it may have.

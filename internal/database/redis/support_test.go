@@ -269,10 +269,15 @@ func (r *redis) choose() {
 	}
 }
 
+// asSource describes a primary to its replicas.
+func (r *redis) asSource() database.Source {
+	return database.Source{Host: r.Self, PositionReport: r.poll().PositionReport(), Writable: true}
+}
+
 // follow copies the data of a primary, and follows it.
 func (r *redis) follow(p *redis) {
 	r.t.Helper()
-	from := database.Source{Host: p.Self, PositionReport: p.poll().PositionReport(), Writable: true}
+	from := p.asSource()
 	own, err := r.Copy(r.t.Context(), from)
 	ok(r.t, err)
 	ok(r.t, r.Follow(r.t.Context(), own, from))
