@@ -123,6 +123,9 @@ func (s *Server) observe(ctx context.Context, call func(context.Context) (Answer
 		a.Timeline, a.Missing = Timeline{}, NoTimeline
 	}
 	s.timelines.exchange(&a, s.timelineFile())
+	if a.firstNumber = a.number; a.HistoryID == before.HistoryID && a.systemID == before.systemID {
+		a.firstNumber = min(a.number, before.firstNumber)
+	}
 	a.restarted = a.hasRestarted(before)
 	isNewest := !startedAt.Before(s.baseline.startedAt)
 	switch {
@@ -150,7 +153,7 @@ func (a *Answer) continues(baseline Answer) bool {
 // That counts as a deletion. A restart or a copy brings older data with another run or another history.
 // A server that loads an old file while it runs is not noticed: see docs/redis.md.
 func (a *Answer) hasOverwrittenTimeline(baseline Answer) bool {
-	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.number
+	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.firstNumber
 	isSameHistory := a.HistoryID != "" && a.HistoryID == baseline.HistoryID
 	hasGoneOn := a.RunID != "" && a.RunID == baseline.RunID && a.Offset >= baseline.Offset
 	return isEarlier && isSameHistory && hasGoneOn

@@ -54,3 +54,15 @@ func TestOverwrittenTimeline(t *testing.T) {
 		}
 	}
 }
+
+// A client has stored a later timeline, and an operator stores the true one again.
+func TestLaterTimelineCanBeUndone(t *testing.T) {
+	f := newFake(t, 1)
+	for _, position := range []string{"2:data: 100", "9:data: 200", "9:data: 300", "2:data: 400"} {
+		f.prints("status", "primary "+position+"\nrun r\ndata h")
+		f.poll()
+	}
+	if got := f.poll().Timeline; got != 2 {
+		t.Errorf("the timeline is %d", got)
+	}
+}
