@@ -17,7 +17,7 @@ func (p *Pool) NoteCheck(b *Backend, began time.Time, err error) {
 	defer p.mu.Unlock()
 	failed := err != nil && !errors.Is(err, check.ErrUnknown)
 	if failed {
-		b.noteFailure(began)
+		b.noteFailure(began, err)
 	} else if err == nil {
 		b.passedAt = began
 	}
@@ -51,11 +51,13 @@ func (b *Backend) isOnTrial() bool {
 	return awaitsCheck || !b.readmittedAt.IsZero() && time.Since(b.readmittedAt) < trialTime
 }
 
-func (b *Backend) noteFailure(began time.Time) {
+// noteFailure dates a failure. Earlier ones do not count if they only got no connection, and a client has got one since.
+func (b *Backend) noteFailure(began time.Time, why error) {
 	b.forgetIfRecovered() // a trial may have ended
-	if b.failingSince.IsZero() {
-		b.failingSince = began
+	if isRefuted := b.connectedSinceFailure.Swap(false) && b.onlyUnconnected; isRefuted || b.failingSince.IsZero() {
+		b.failingSince, b.onlyUnconnected = began, true
 	}
+	b.onlyUnconnected = b.onlyUnconnected && isUnconnected(why) && !b.elsewhere(why).IsValid()
 }
 
 func (b *Backend) forgetIfRecovered() {

@@ -70,6 +70,7 @@ func (l *listener) ended() {
 func (l *listener) connected(b *Backend, began time.Time) {
 	l.relapses.served()
 	b.Total.Add(1)
+	b.connectedSinceFailure.Store(true)
 	b.ConnectNs.Add(int64(time.Since(began)))
 	l.answered(b, began)
 }

@@ -44,6 +44,8 @@ type Backend struct {
 	Received  atomic.Int64 // bytes from it
 	ConnectNs atomic.Int64 // time that opening connections took in all
 
+	connectedSinceFailure atomic.Bool // a TCP client has got a connection since the latest failure
+
 	// The pool's mutex guards the rest.
 
 	name      string
@@ -67,13 +69,14 @@ type Backend struct {
 	latest    time.Time // when the attempt began that decided last
 	why       error     // why it is not used
 
-	fullSince    time.Time // when a check has first found it full
-	fullChecks   int       // how many checks have set it since then
-	suspect      bool      // its latest check has failed
-	passedAt     time.Time // see [State]
-	failingSince time.Time // see [State]
-	glitches     glitches
-	readmittedAt time.Time // zero once it has answered; see isOnTrial
+	fullSince       time.Time // when a check has first found it full
+	fullChecks      int       // how many checks have set it since then
+	suspect         bool      // its latest check has failed
+	passedAt        time.Time // see [State]
+	failingSince    time.Time // see [State]
+	onlyUnconnected bool      // each failure since then got no connection to the backend
+	glitches        glitches
+	readmittedAt    time.Time // zero once it has answered; see isOnTrial
 }
 
 // Pool decides which backend a connection gets. Its methods may be called from
@@ -289,7 +292,7 @@ func (p *Pool) Failed(b *Backend, began, now time.Time, why error) (changed bool
 	}
 	defer p.dateOutage(p.hasUp())
 	changed = !b.ejected
-	b.noteFailure(began)
+	b.noteFailure(began, why)
 	b.tries++
 	b.ejected, b.retry, b.failure = true, now.Add(pause), why
 	p.arrange()

@@ -223,6 +223,31 @@ func TestSomeClientsAreReset(t *testing.T) {
 	})
 }
 
+// TestServedBetweenResets: a backend limits the rate of connections, so each look finds it out. Then it refuses all.
+func TestServedBetweenResets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update(endpoints(1))
+		b := s.pool.Backends()[0]
+		s.pool.NoteCheck(b, time.Now(), syscall.ECONNREFUSED)
+		for range 3 {
+			time.Sleep(time.Second)
+			s.connected(b, time.Now())
+			s.pool.Failed(b, time.Now(), time.Now(), syscall.ECONNREFUSED)
+			s.noBackend(netip.AddrPort{}, 1)
+		}
+		lastServed := time.Now()
+		if p := s.problems()[0]; p.Code != problem.NoBackend.Code || p.Harm() != problem.SomeClients {
+			t.Errorf("while clients are served: %+v", p)
+		}
+		time.Sleep(3 * time.Second)
+		if p := s.problems()[0]; p.Harm() != problem.AllClients || !p.Since.Equal(lastServed) {
+			t.Errorf("after the last client at %v: %+v", lastServed, p)
+		}
+	})
+}
+
 // TestRemedyNamesLastBackend: the backend that has served last is the one to repair, and not one that has been dead for long.
 func TestRemedyNamesLastBackend(t *testing.T) {
 	for last := range 2 {

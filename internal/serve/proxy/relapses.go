@@ -36,3 +36,14 @@ func (r *relapses) rejected(now time.Time) bool {
 	r.times[minRelapses-1] = now
 	return now.Sub(r.times[0]) <= relapseWindow
 }
+
+// closeRelapses is the longest time between two relapses of a listener that goes on serving.
+const closeRelapses = 2500 * time.Millisecond
+
+// goOn reports whether the listener has just served clients between its resets, and not for the first time.
+func (r *relapses) goOn(now time.Time) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	previous, latest := r.times[minRelapses-2], r.times[minRelapses-1]
+	return now.Sub(latest) <= closeRelapses && latest.Sub(previous) <= closeRelapses
+}

@@ -24,7 +24,7 @@ const maxReasons = 3
 // backendProblems returns the backends that get no clients, and one more problem if no backend is left, or only
 // a backup. That one explains the others. They go on meanwhile, so none seems to be over.
 func (s *service) backendProblems() []problem.Problem {
-	v := survey{cfg: s.cfg.Load()}
+	v := survey{cfg: s.cfg.Load(), servesAtTimes: s.relapses.goOn(time.Now())}
 	unresolved := s.unresolvedBackends(v.cfg)
 	for _, b := range s.pool.Backends() {
 		state := s.pool.State(b)
@@ -42,6 +42,8 @@ func (s *service) backendProblems() []problem.Problem {
 // survey collects what one look at the backends of a listener finds.
 type survey struct {
 	cfg *config.Proxy
+	// servesAtTimes reports that backends accept some clients, whatever this look finds.
+	servesAtTimes bool
 	// working are the states of the backends that are known to work.
 	working []State
 	// waiting has a reason for each of those that is a backup and gets no clients.
@@ -229,7 +231,9 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	p.NoticedLate = len(v.absent) == 0 || first.isInferred // the hosts of a service have failed some checks before they left
 	p.BeginsEarly = first.isInferred
 	if row.Code == problem.NoBackend.Code {
-		p.Manner = v.manner()
+		if p.Manner = v.manner(); v.servesAtTimes {
+			p.Clients = problem.SomeClients
+		}
 	}
 	return p
 }
