@@ -65,6 +65,16 @@ func (u *upstream) zoneQuery() (key queryKey) {
 	return key
 }
 
+// shareAsTest makes an answered query of clients the test of the upstreams of its suffix that have only rejected queries so
+// far. They may never get another one from a client, and may refuse the SOA even when they work.
+func (fl *flight) shareAsTest() {
+	for _, u := range fl.group.upstreams {
+		if u.doubts.rejected && !u.hasAnswered && len(fl.clients) > 0 {
+			u.answered.n = copy(u.answered.b[:], fl.key.bytes())
+		}
+	}
+}
+
 // sendTest sends an upstream a query for which no client waits.
 func (f *Forwarder) sendTest(u *upstream, key *queryKey, g *group, now int64, o *outbox) {
 	fl := f.newFlight(key, maphash.Bytes(f.seed, key.bytes()), g, nil, now, 0)

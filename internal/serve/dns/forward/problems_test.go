@@ -51,6 +51,28 @@ func TestRejectsEverything(t *testing.T) {
 	}
 }
 
+// TestSpareUpstreamRecovers: after the repair, the first upstream answers all clients, and both refuse the SOA.
+func TestSpareUpstreamRecovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		repaired := func(q *dns.Msg, respond func(*dns.Msg)) error {
+			if q.Question[0].Qtype == dns.TypeSOA {
+				return responds(dns.RcodeRefused)(q, respond)
+			}
+			return responds(dns.RcodeSuccess)(q, respond)
+		}
+		h := newHarness(t, false, responds(dns.RcodeRefused), responds(dns.RcodeRefused))
+		h.ask("example.org.")
+		h.look()
+		h.change(1, repaired)
+		h.ask("example.net.")
+		h.look()
+		problemtest.Want(t, h.Problems, "upstream-rejects 10.0.0.2")
+		h.change(2, repaired)
+		h.look()
+		problemtest.Want(t, h.Problems)
+	})
+}
+
 // TestSuccessorHasToRespond: a reload that replaces a dead upstream by another dead one repairs nothing.
 func TestSuccessorHasToRespond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
