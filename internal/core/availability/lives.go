@@ -14,6 +14,8 @@ const (
 	UnitLookEvery = time.Second
 	// shortLife is how soon after its start a unit dies in a crash loop.
 	shortLife = 30 * time.Second
+	// proofDue ends the wait for a look. A systemd that is slow to answer is no outage.
+	proofDue = 3 * UnitLookEvery
 	// loopDeaths is how many short lives in a row are such a loop.
 	loopDeaths = 2
 )
@@ -27,6 +29,8 @@ type Lives struct {
 	trigger  string        // how that unit ended when the outage began
 	lastLife time.Duration // that it has ended
 	short    int           // lives in a row
+
+	afterFailure bool // the service has failed on the host before
 }
 
 // Death returns the latest death. If the outage began with another reason, such as a signal before a failed start, it has both.
@@ -39,9 +43,10 @@ func (l *Lives) Death() problem.Unit {
 }
 
 // Started notes that the units were started. If none has died since the last start, their life goes on.
-func (l *Lives) Started(now time.Time) {
+// afterFailure reports that the service has failed on the host before.
+func (l *Lives) Started(now time.Time, afterFailure bool) {
 	if l.began.IsZero() {
-		l.began = now
+		l.began, l.afterFailure = now, afterFailure
 	}
 }
 
@@ -82,6 +87,12 @@ func (l *Lives) Died(death problem.Unit, at time.Time) {
 
 // IsDown reports whether a unit has died, and has not lasted from one look to the next since.
 func (l *Lives) IsDown() bool { return l.death.Unit != "" && l.age < UnitLookEvery }
+
+// IsUnproven reports whether the units have not lasted from one look to the next since the service failed
+// on another host. Most causes, such as a bad release, are on all hosts.
+func (l *Lives) IsUnproven(now time.Time) bool {
+	return l.afterFailure && l.age < UnitLookEvery && now.Sub(l.began) < proofDue
+}
 
 // IsLooping reports whether the units keep dying, and have not clearly outlived their last life.
 func (l *Lives) IsLooping() bool { return l.short >= loopDeaths && l.age < l.lastLife*3/2 }

@@ -22,7 +22,7 @@ type Reach struct {
 func Weigh(problems []problem.Problem, reachOf func(alias string) Reach) (all []problem.Problem) {
 	for _, p := range problems {
 		switch p.Code {
-		case problem.UnitKeepsDying.Code:
+		case problem.UnitKeepsDying.Code, problem.UnitsUnproven.Code:
 			if reachOf(p.Alias).Succeeds {
 				continue
 			}

@@ -53,6 +53,12 @@ var (
 		Title: "the unit {unit} of {alias} keeps dying on {host}", Reason: "it runs again, but not yet for longer than the last time",
 		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnitLog,
 	})
+	// UnitsUnproven carries an outage over a takeover. It is left out while a client check succeeds.
+	UnitsUnproven = Define[AliasDetail](Row{
+		Code: "units-unproven", Kind: KindService, Severity: Critical, Clients: AllClients, EndsLate: true,
+		Title: "nothing shows yet that {alias} works on {host}", Reason: "it has failed on the host before, and its units have just started",
+		Remedy: "Wait. This ends when they have run for a second, or when a client-check succeeds.",
+	})
 	UnitStopFails = Define[Unit](Row{
 		Code: "unit-stop-fails", Kind: KindService, Severity: Warning, Journaled: true, Explains: []Code{UnitOnStandby.Code}, Lingers: 30 * time.Second,
 		Title: "the unit {unit} of {alias} did not stop on {host}", Reason: "{detail}",

@@ -240,6 +240,17 @@ func (s Service) IsLastActive(c Candidate) bool {
 	return c.Role == Active && !slices.ContainsFunc(s.Candidates, isLater)
 }
 
+// HasFailedBefore reports whether the service has failed on the other host that took it over last.
+func (s Service) HasFailedBefore() bool {
+	var last Candidate
+	for _, c := range s.Candidates {
+		if !c.Own && c.Activation > last.Activation {
+			last = c
+		}
+	}
+	return last.Failed
+}
+
 // IsExclusive reports whether a host needs a lease to be active.
 func (s Service) IsExclusive() bool {
 	return slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return c.Lease != 0 })

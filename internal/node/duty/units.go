@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/wake"
@@ -211,7 +212,8 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 	u.shouldRun, u.down, u.stuck = u.shouldRun || order == u.orders, nil, nil
 	u.restarts = nil // the watcher counts from here
 	if u.shouldRun {
-		u.lives.Started(time.Now())
+		hasStartedOne := running < len(names)
+		u.lives.Started(time.Now(), hasStartedOne && roster.ServiceOf(u.Catalog.View(), u.name, nil).HasFailedBefore())
 	}
 	return nil
 }

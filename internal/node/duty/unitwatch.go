@@ -236,6 +236,8 @@ func (u *units) harm() problem.Problem {
 		return problem.UnitDisplaced.With(*u.down)
 	case u.down != nil:
 		return u.downRow.With(*u.down).InManner(u.downManner)
+	case u.lives.IsUnproven(time.Now()):
+		return problem.UnitsUnproven.With(problem.AliasDetail{Alias: u.name, Since: u.lives.OutSince(time.Now())})
 	case u.lives.IsLooping():
 		return problem.UnitKeepsDying.With(u.about(u.lives.Death().Unit, "", time.Time{}))
 	}

@@ -199,6 +199,31 @@ func TestUnitDiesAtOnceAfterFailover(t *testing.T) {
 	})
 }
 
+// TestUnitDiesOnEachHost: after a bad release, no takeover ends the outage, however briefly.
+func TestUnitDiesOnEachHost(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		began, last := time.Now(), c.Hosts[2]
+		for time.Since(began) < 12*time.Second {
+			for _, h := range c.Hosts {
+				h.EditUnit("server", func(u *sim.Unit) {
+					if u.State == systemd.Running {
+						kill(u)
+					}
+				})
+			}
+			time.Sleep(130 * time.Millisecond)
+			if state := stateOn(t, last); state != availability.Down && time.Since(began) > 2*availability.UnitLookEvery {
+				t.Errorf("after %v, the service is %v", time.Since(began), state)
+			}
+		}
+		ended := time.Now()
+		becomesUp(t, c, 4*time.Second)
+		time.Sleep(2 * time.Second)
+		wantWords(t, wantPeriod(t, last, availability.Down, began, ended), "1 outage", "is not active on server-02", "is not active on server-03")
+		return last
+	})
+}
+
 // TestSlowRestartKeepsStandby: a unit that starts again on the active host would not hold up a failover.
 func TestSlowRestartKeepsStandby(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
