@@ -52,6 +52,8 @@ type ClientCheck struct {
 	// ListenerDown reports that the check has succeeded once, and tests only a listener that is down on the active host.
 	// That host is then a witness, too.
 	ListenerDown bool
+	// UnitDown reports that a unit has died on the active host, which so agrees with a single tester that fails.
+	UnitDown bool
 	// Unfinished reports that the host is still taking over. It does not claim to serve, so it agrees with a single tester that fails.
 	Unfinished bool
 	// Unbound is why nothing listens at the tested port of the active host, if that host can prove it.
@@ -64,7 +66,8 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	failing := selectTests(counting, Test.fails)
 	unproven := selectTests(c.Tests, Test.isUnproven)
 	// The failure of a single host can be its own fault, so it begins no outage.
-	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down || c.ListenerDown || c.Unfinished)
+	activeAgrees := c.ListenerDown || c.UnitDown || c.Unfinished
+	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down || activeAgrees)
 	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
 	hasFailed := c.Before == Down || c.Before == Degraded
 	ofAll, ofSome := problem.Unreached, problem.PartlyUnreached

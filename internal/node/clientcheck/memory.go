@@ -16,8 +16,8 @@ type memory struct {
 	verdict verdict
 }
 
-// downByListener is the word for such a verdict in the file. To earlier releases, it is no verdict.
-const downByListener = "down-by-listener"
+// downByActive is the word for such a verdict in the file. To earlier releases, it is no verdict.
+const downByActive = "down-by-listener"
 
 // recall returns the memory of a check. One that has never succeeded has no verdict.
 func recall(file *state.File, c clientCheck) memory {
@@ -25,8 +25,8 @@ func recall(file *state.File, c clientCheck) memory {
 	if m.proven != c.fingerprint {
 		return m
 	}
-	if word := file.FailedCheck(c.duty.Name); word == downByListener {
-		m.verdict = verdict{State: availability.Down, ByListener: true}
+	if word := file.FailedCheck(c.duty.Name); word == downByActive {
+		m.verdict = verdict{State: availability.Down, ByActive: true}
 	} else {
 		m.verdict = verdict{State: availability.ParseState(word)}
 	}
@@ -37,8 +37,8 @@ func recall(file *state.File, c clientCheck) memory {
 func remember(file *state.File, alias string, v verdict) {
 	word := ""
 	switch {
-	case v.ByListener:
-		word = downByListener
+	case v.ByActive:
+		word = downByActive
 	case v != (verdict{}):
 		word = v.State.String()
 	}

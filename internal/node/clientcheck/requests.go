@@ -32,8 +32,8 @@ type verdict struct {
 	State availability.State `json:"state"`
 	// For is how long the state has lasted. It is 0 if the sender only remembers the verdict of earlier tests, as during a takeover.
 	For time.Duration `json:"for"`
-	// ByListener reports that the service is down only because a listener is: the tests alone prove no outage.
-	ByListener bool `json:"by_listener,omitempty"`
+	// ByActive reports that the service is down only because a listener or a unit of the active host is: the tests alone prove no outage.
+	ByActive bool `json:"by_listener,omitempty"`
 }
 
 func (v verdict) isRemembered() bool { return v.For == 0 }

@@ -38,10 +38,10 @@ type watch struct {
 	neverFailed bool
 	// wasDown is [availability.ClientCheck.WasDownHere].
 	wasDown bool
-	// byListener is that of the verdict. An earlier verdict of that kind holds until listenerKnown: by then, this
-	// host has found whether its own listener is down, and testers have tried it since its return. No test prolongs that.
-	byListener    bool
-	listenerKnown time.Time
+	// byActive is that of the verdict. An earlier verdict of that kind holds until insideKnown: by then, this
+	// host has found whether its own listener or unit is down, and testers have tried it since its return. No test prolongs that.
+	byActive    bool
+	insideKnown time.Time
 }
 
 // reply is a result with the time at which it arrived.
@@ -53,6 +53,7 @@ type reply struct {
 // inside is what the active host itself knows of the port that is tested.
 type inside struct {
 	listenerDown bool
+	unitDown     bool
 	unbound      problem.Faults
 }
 
@@ -60,7 +61,7 @@ type inside struct {
 func newWatch(c clientCheck, expected expectation, m memory, since time.Time) *watch {
 	w := &watch{
 		series: uint16(rand.Uint32()), replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{},
-		expected: expected, judged: since, confirmed: since, failed: since, listenerKnown: since.Add(c.timeout + verdictOutlasts),
+		expected: expected, judged: since, confirmed: since, failed: since, insideKnown: since.Add(c.timeout + verdictOutlasts),
 	}
 	w.judge(c, m, inside{}, since)
 	return w
@@ -113,7 +114,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
 	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address(), RunsProgram: c.duty.ClientCheck.RunsProgram()}
 	tested.Unbound, tested.Unfinished = in.unbound, w.expected == unfinished
-	if !m.verdict.ByListener && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
+	if !m.verdict.ByActive && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.verdict.State
 	}
 	for _, tester := range slices.SortedFunc(maps.Keys(w.replies), netip.Addr.Compare) {
@@ -127,15 +128,18 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	isDownByTests := tested.IsDown()
 	tested.WasDownHere = w.wasDown
 	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
-		w.listenerKnown = now
+		w.insideKnown = now
 		if tested.HasFailure() {
-			w.listenerKnown = now.Add(c.timeout + verdictOutlasts)
+			w.insideKnown = now.Add(c.timeout + verdictOutlasts)
 		}
 	}
-	if m.verdict.ByListener && now.Before(w.listenerKnown) {
+	if tested.UnitDown = in.unitDown; in.unitDown && tested.HasFailure() {
+		w.insideKnown = now.Add(c.timeout + verdictOutlasts)
+	}
+	if m.verdict.ByActive && now.Before(w.insideKnown) {
 		tested.Before = m.verdict.State
 	}
-	w.byListener = tested.IsDown() && !isDownByTests
+	w.byActive = tested.IsDown() && !isDownByTests
 	var found []problem.Problem
 	switch w.expected {
 	case failing:
@@ -224,7 +228,7 @@ func (w *watch) verdict(now time.Time) verdict {
 		case w.expected == unfinished && w.failingTesters() < 2: // it outlasts the takeover, after which a single tester proves no outage
 			return verdict{State: availability.Degraded, For: now.Sub(p.Since)}
 		default:
-			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since), ByListener: w.byListener}
+			return verdict{State: availability.After(p.Harm()), For: now.Sub(p.Since), ByActive: w.byActive}
 		}
 	}
 	return verdict{}

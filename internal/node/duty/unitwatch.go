@@ -244,6 +244,17 @@ func (u *units) harm() problem.Problem {
 	return problem.Problem{}
 }
 
+// HasDeadUnit reports whether a unit of an alias has died on this host, and has not lasted since.
+func (d *Duties) HasDeadUnit(alias string) bool {
+	x := d.single.Get(alias)
+	if x == nil {
+		return false
+	}
+	x.units.mu.Lock()
+	defer x.units.mu.Unlock()
+	return x.units.lives.IsDown()
+}
+
 // died tells the driver of a unit that has ended. That repeats until it runs again, and only news goes into log and journal.
 func (u *units) died(detail string, isNews bool) {
 	if why := cause.UnitDied.With(detail); isNews {

@@ -119,6 +119,28 @@ func TestUnitWorksAgainForTesters(t *testing.T) {
 	})
 }
 
+// TestCrashLoopWithOneTester: the deaths confirm its failures, so the outage goes on between them. When
+// they end, it may have a fault of its own.
+func TestCrashLoopWithOneTester(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active := c.Hosts[0]
+		reloadClientCheck(t, c, goodCheck)
+		withoutStandbys(c)
+		c.Hosts[2].Kill()
+		time.Sleep(10 * time.Second)
+		blockAt(c, active, sim.Dropped)
+		if shown := crashLoop(t, active, 3*time.Second, 10); len(shown) != 1 || shown[availability.Down] == 0 {
+			t.Errorf("the states were %v", shown)
+		}
+		time.Sleep(15 * time.Second)
+		if state := stateOn(t, active); state != availability.Degraded {
+			t.Errorf("after the last death, the service is %v", state)
+		}
+		blockAt(c, nil, sim.Dropped)
+		return active
+	})
+}
+
 // TestUnitThatTestersDoNotNeed: a unit dies at each start, as a background worker can, and the client check still succeeds.
 func TestUnitThatTestersDoNotNeed(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
