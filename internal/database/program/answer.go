@@ -38,8 +38,7 @@ type Answer struct {
 	startedAt       time.Time // when the call began
 	restarted       bool      // see hasRestarted
 	timelineDeleted bool      // a client has deleted the timeline of a primary, and it is still valid
-	// firstNumber is the first timeline that was seen in this history. A later one can be a client's.
-	firstNumber uint64
+	trustedNumber   uint64    // see trust
 }
 
 func (a *Answer) hasTimeline() bool { return a.Missing == "" }

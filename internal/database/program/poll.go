@@ -123,9 +123,7 @@ func (s *Server) observe(ctx context.Context, call func(context.Context) (Answer
 		a.Timeline, a.Missing = Timeline{}, NoTimeline
 	}
 	s.timelines.exchange(&a, s.timelineFile())
-	if a.firstNumber = a.number; a.HistoryID == before.HistoryID && a.systemID == before.systemID {
-		a.firstNumber = min(a.number, before.firstNumber)
-	}
+	a.trustedNumber = a.trust(before, s.replica.source.Timeline)
 	a.restarted = a.hasRestarted(before)
 	isNewest := !startedAt.Before(s.baseline.startedAt)
 	switch {
@@ -153,10 +151,18 @@ func (a *Answer) continues(baseline Answer) bool {
 // That counts as a deletion. A restart or a copy brings older data with another run or another history.
 // A server that loads an old file while it runs is not noticed: see docs/redis.md.
 func (a *Answer) hasOverwrittenTimeline(baseline Answer) bool {
-	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.firstNumber
+	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.trustedNumber
 	isSameHistory := a.HistoryID != "" && a.HistoryID == baseline.HistoryID
 	hasGoneOn := a.RunID != "" && a.RunID == baseline.RunID && a.Offset >= baseline.Offset
 	return isEarlier && isSameHistory && hasGoneOn
+}
+
+// trust returns the newest timeline that no client can have stored: the first one of this history, or that of the followed primary.
+func (a *Answer) trust(baseline Answer, followed uint64) uint64 {
+	if a.number == followed || a.HistoryID != baseline.HistoryID || a.systemID != baseline.systemID {
+		return a.number
+	}
+	return min(a.number, baseline.trustedNumber)
 }
 
 // hasRestarted reports whether a primary has restarted by itself since the baseline, and accepts

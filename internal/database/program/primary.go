@@ -28,6 +28,7 @@ func (s *Server) Promote(ctx context.Context, number uint64, g database.SyncGrou
 	if !before.hasTimeline() {
 		return errors.New("nobody has chosen the data of this server")
 	}
+	s.begunCopy.Store(nil)
 	timeline := before.next(number, before.Offset)
 	if err := s.controller.Promote(ctx, timeline, s.syncReplicas(g)); err != nil {
 		return err

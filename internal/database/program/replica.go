@@ -93,6 +93,7 @@ func (s *Server) awaitStream(ctx context.Context, from database.Source, reached 
 		down, _ := errors.AsType[Down](err)
 		switch {
 		case streaming && reached(a):
+			s.begunCopy.Store(nil)
 			return nil
 		case streaming:
 			streamedAt = time.Now()
@@ -158,36 +159,3 @@ func (s *Server) keepDiscarded(ctx context.Context, own Answer) string {
 
 // Discarded returns how often Repair has replaced data since the daemon started.
 func (s *Server) Discarded() uint64 { return s.repairs.Load() }
-
-// Copy replaces the data with the data of a primary, and halts the server.
-func (s *Server) Copy(ctx context.Context, from database.Source) (database.PositionReport, error) {
-	if from.Replaces.Replacement != 0 {
-		if err := s.keepReplaced(ctx, from); err != nil {
-			return database.PositionReport{}, err
-		}
-	}
-	s.mu.Lock()
-	s.baseline = Answer{startedAt: time.Now()} // the earlier data of this host no longer count
-	s.mu.Unlock()
-	if err := s.receiveCopy(ctx, from); err != nil {
-		return database.PositionReport{}, fmt.Errorf("copy the data of %v: %w", from.Host, err)
-	}
-	return s.HaltReplication(ctx)
-}
-
-// receiveCopy returns when the server has the data of a primary. A program decides by itself what to transfer.
-func (s *Server) receiveCopy(ctx context.Context, from database.Source) (err error) {
-	var oldHistory string
-	if b, ok := s.controller.(Builtin); ok {
-		oldHistory, err = b.FollowAnew(ctx, from.Host)
-	} else {
-		err = s.controller.Follow(ctx, from.Host)
-	}
-	if err != nil {
-		return err
-	}
-	return s.awaitStream(ctx, from, func(a Answer) bool {
-		isOld := oldHistory != "" && a.HistoryID == oldHistory
-		return !isOld && a.systemID == from.SystemID && a.number == from.Timeline && a.Offset >= from.Offset
-	})
-}

@@ -34,6 +34,8 @@ type Server struct {
 	// timelineDeleted is set while the latest answer shows a primary whose timeline a client has
 	// deleted. Reconcile clears it, and stores the timeline again.
 	timelineDeleted atomic.Bool
+	// begunCopy is set until the server streams as it should, or is promoted.
+	begunCopy atomic.Pointer[begunCopy]
 
 	mu sync.Mutex // guards what follows, and is never held during a call of the controller
 	// baseline is the answer that new answers are compared with, to detect a restart or deleted

@@ -55,7 +55,7 @@ func (c *controller) Follow(ctx context.Context, primary netip.Addr) error {
 // transaction, so no client can write to it.
 func (c *controller) FollowAnew(ctx context.Context, primary netip.Addr) (oldHistory string, err error) {
 	err = c.follow(ctx, primary, func(conn *session, replicaOf command) error {
-		if state, err := conn.poll(); err == nil && (state.Primary || state.Loading) { // neither can resume
+		if state, err := conn.poll(); err == nil && (state.Primary || state.Missing == program.NoData && state.Offset == 0) { // neither can resume
 			return conn.run(replicaOf)
 		}
 		if err := conn.run(command{"MULTI"}); err != nil { // alone: after a refusal, the other commands would run one by one

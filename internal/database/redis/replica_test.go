@@ -1,6 +1,13 @@
 package redis
 
-import "testing"
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"murakumo/internal/testkit/needs"
+)
 
 // A replica whose data differ is at the offset of its primary, so Redis by itself would copy nothing.
 func TestCopyReplacesDataThatDiffer(t *testing.T) {
@@ -19,5 +26,34 @@ func TestCopyReplacesDataThatDiffer(t *testing.T) {
 		ok(t, err)
 		replica.want("right", "GET", "price")
 		replica.want("0", "EXISTS", "stray")
+	})
+}
+
+// A primary can take longer to begin a copy than one attempt waits.
+func TestCopyGoesOnAfterAnAttempt(t *testing.T) {
+	both(t, func(t *testing.T) {
+		all := newRedis(t, 2)
+		primary, replica := all[0], all[1]
+		primary.choose()
+		replica.follow(primary)
+		primary.send(configSet("repl-diskless-sync", "yes"), configSet("repl-diskless-sync-delay", "1000"), command{"CONFIG", "RESETSTAT"})
+		askedOnce := func() error {
+			if stats := primary.do("INFO", "stats"); !strings.Contains(stats, "sync_full:1\r") {
+				return errors.New(stats)
+			}
+			return nil
+		}
+		attempt, giveUp := context.WithCancel(t.Context())
+		go func() {
+			defer giveUp()
+			_ = needs.Poll(askedOnce) // the last line tests that
+		}()
+		if _, err := replica.Copy(attempt, primary.asSource()); err == nil {
+			t.Fatal("the copy has ended before the primary began it")
+		}
+		primary.want("OK", "CONFIG", "SET", "repl-diskless-sync-delay", "0")
+		_, err := replica.Copy(t.Context(), primary.asSource())
+		ok(t, err)
+		ok(t, askedOnce())
 	})
 }

@@ -95,8 +95,9 @@ func TestOneOutageOfAUnit(t *testing.T) {
 		began := time.Now()
 		blockAt(c, h, sim.Refused)
 		h.EditUnit("server", func(u *sim.Unit) { kill(u); u.StartTakes = 20 * time.Second })
-		c.Within(time.Minute, "the outage begins", func() string { return unless(stateOn(t, h) == availability.Down, "it works") })
-		time.Sleep(20*time.Second + availability.UnitLookEvery + 500*time.Millisecond) // until just after the unit has lasted
+		time.Sleep(10 * time.Second)
+		c.Within(time.Minute, "the outage ends", func() string { return unless(stateOn(t, h) != availability.Down, "it lasts") })
+		time.Sleep(500 * time.Millisecond)
 		blockAt(c, nil, sim.Refused)
 		time.Sleep(20 * time.Second)
 		wantWords(t, historyOn(t, h, sim.Service, began).Short(), "1 outage", "!degraded", "!without an outage")
