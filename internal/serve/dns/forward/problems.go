@@ -65,11 +65,11 @@ func (u *upstream) zoneQuery() (key queryKey) {
 	return key
 }
 
-// shareAsTest makes an answered query of clients the test of the upstreams of its suffix that have only rejected queries so
-// far. They may never get another one from a client, and may refuse the SOA even when they work.
+// shareAsTest makes an answered query of clients the test of the upstreams of its suffix that have failed their tests, and
+// never answered. They may never get another one from a client, and may refuse the SOA even when they work.
 func (fl *flight) shareAsTest() {
 	for _, u := range fl.group.upstreams {
-		if u.doubts.rejected && !u.hasAnswered && len(fl.clients) > 0 {
+		if u.doubts.verdict != "" && !u.hasAnswered && len(fl.clients) > 0 {
 			u.answered.n = copy(u.answered.b[:], fl.key.bytes())
 		}
 	}

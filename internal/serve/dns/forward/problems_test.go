@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -70,6 +71,23 @@ func TestSpareUpstreamRecovers(t *testing.T) {
 		h.change(2, repaired)
 		h.look()
 		problemtest.Want(t, h.Problems)
+	})
+}
+
+// TestRefusesBesideBusyUpstream: the other upstream answers clients while each test is under way.
+func TestRefusesBesideBusyUpstream(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		refusesLate := func(q *dns.Msg, respond func(*dns.Msg)) error {
+			return responds(dns.RcodeRefused)(q, func(m *dns.Msg) { time.AfterFunc(30*time.Millisecond, func() { respond(m) }) })
+		}
+		h := newHarness(t, false, refusesLate, responds(dns.RcodeSuccess))
+		defer time.Sleep(time.Second) // for the last clients
+		for n := range 1000 {
+			go h.ask(fmt.Sprintf("n%d.org.", n))
+			time.Sleep(10 * time.Millisecond)
+			h.Problems()
+		}
+		problemtest.Want(t, h.Problems, "upstream-rejects 10.0.0.1")
 	})
 }
 
