@@ -122,6 +122,7 @@ func Assess(c Cluster) Assessment {
 	x.judgeSubjects()
 	x.deletedEverywhere()
 	x.missingResolvers()
+	x.standbysWithoutBackend()
 	x.explain()
 	x.merge()
 	a.Services = x.services()

@@ -108,6 +108,30 @@ func (x *search) missingResolvers() {
 	}
 }
 
+// standbysWithoutBackend takes the readiness from the standbys of a working service whose client check tests a listener
+// that has no backend there. A backend on the standby itself may start with the takeover.
+func (x *search) standbysWithoutBackend() {
+	for _, f := range x.found {
+		if f.Code != problem.NoBackend.Code {
+			continue
+		}
+		testing, backends := cmp.Or(x.hosts[f.Host], &Host{}).Facts.aliasesTesting(f.Arguments["listener"]), x.failingBackends(f)
+		for _, s := range x.Services {
+			if !slices.Contains(testing, s.Name) || x.standings[availability.OfService(s.Name)].State != availability.Up {
+				continue
+			}
+			c, _ := s.Candidate(f.Host)
+			isLocal := func(b Backend) bool {
+				at := b.Address.Addr()
+				return at.IsLoopback() || at == f.Host || slices.Contains(c.OwnAddresses, at) || slices.Contains(c.Addresses, at)
+			}
+			if c.Role == roster.Standby && len(backends) > 0 && !slices.ContainsFunc(backends, isLocal) {
+				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
+			}
+		}
+	}
+}
+
 // usesResolver reports whether the clients of a service use our DNS server. Any of its hosts can tell
 // that: one that listens at a wildcard knows it only while it has the port.
 func (x *search) usesResolver(s roster.Service) bool {
