@@ -88,6 +88,9 @@ func (l *Lives) Died(death problem.Unit, at time.Time) {
 // IsDown reports whether a unit has died, and has not lasted from one look to the next since.
 func (l *Lives) IsDown() bool { return l.death.Unit != "" && l.age < UnitLookEvery }
 
+// HasDiedYoung reports whether the units are down after a short life. Then the next one proves little.
+func (l *Lives) HasDiedYoung() bool { return l.IsDown() && l.short > 0 }
+
 // IsUnproven reports whether the units have not lasted from one look to the next since the service failed
 // on another host. Most causes, such as a bad release, are on all hosts.
 func (l *Lives) IsUnproven(now time.Time) bool {

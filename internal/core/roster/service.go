@@ -248,7 +248,7 @@ func (s Service) HasFailedBefore() bool {
 			last = c
 		}
 	}
-	return last.Failed
+	return last.HookFailed()
 }
 
 // IsExclusive reports whether a host needs a lease to be active.

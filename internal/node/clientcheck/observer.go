@@ -45,8 +45,8 @@ type Options struct {
 	SetReached func(alias string, reached bool)
 	// IsListenerDown reports whether a listener of this host has that state.
 	IsListenerDown func(name string) bool
-	// HasDeadUnit reports whether a unit of an alias has died on this host, and has not lasted since.
-	HasDeadUnit func(alias string) bool
+	// HasDyingUnit reports whether a unit of an alias has died on this host soon after its start, and has not lasted since.
+	HasDyingUnit func(alias string) bool
 	// WhyUnbound returns why nothing listens at the port that the client check of an alias tests, if this host can prove it.
 	WhyUnbound func(config.Duty) problem.Faults
 	// Refute is told of each alias whose clients this host serves: see [Tester.Refute].
@@ -259,7 +259,7 @@ func (o *Observer) inside(c clientCheck, w *watch) (in inside) {
 	works := func(listener string) bool { return !o.IsListenerDown(listener) }
 	in.listenerDown = len(c.listeners) > 0 && !slices.ContainsFunc(c.listeners, works)
 	if w.failingTesters() > 0 {
-		in.unbound, in.unitDown = o.WhyUnbound(c.duty), o.HasDeadUnit(c.duty.Name)
+		in.unbound, in.unitDown = o.WhyUnbound(c.duty), o.HasDyingUnit(c.duty.Name)
 	}
 	return in
 }

@@ -39,7 +39,7 @@ func newActiveHost(t *testing.T, isProven bool, heard verdict) *activeHost {
 	h := &activeHost{t: t}
 	h.Observer = NewObserver(Options{
 		State: state.Open(t.TempDir(), netip.MustParseAddr("192.0.2.1"), slog.New(slog.DiscardHandler)), Changed: wake.New(),
-		HasDeadUnit:    func(string) bool { return false },
+		HasDyingUnit:   func(string) bool { return false },
 		IsListenerDown: func(name string) bool { return name == "front" && h.listenerDown },
 		Refute:         func(string) {},
 		WhyUnbound:     func(config.Duty) problem.Faults { return h.unbound },

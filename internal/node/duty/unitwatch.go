@@ -244,15 +244,15 @@ func (u *units) harm() problem.Problem {
 	return problem.Problem{}
 }
 
-// HasDeadUnit reports whether a unit of an alias has died on this host, and has not lasted since.
-func (d *Duties) HasDeadUnit(alias string) bool {
+// HasDyingUnit reports whether a unit of an alias has died on this host soon after its start, and has not lasted since.
+func (d *Duties) HasDyingUnit(alias string) bool {
 	x := d.single.Get(alias)
 	if x == nil {
 		return false
 	}
 	x.units.mu.Lock()
 	defer x.units.mu.Unlock()
-	return x.units.lives.IsDown()
+	return x.units.lives.HasDiedYoung()
 }
 
 // died tells the driver of a unit that has ended. That repeats until it runs again, and only news goes into log and journal.
