@@ -26,7 +26,7 @@ func (r *Report) Parse(src *Source) *Node {
 		r.Problem(at, "", "``` is Markdown: delete this line and the one at the end")
 		return nil
 	}
-	tokens := lexer.Tokenize(src.text)
+	tokens := joinColons(lexer.Tokenize(src.text))
 	if !r.checkTokens(src, tokens) || !r.checkCost(src, tokens) {
 		return nil
 	}
