@@ -23,9 +23,9 @@ const (
 	// contestPause is the time between contestTries questions. Without an answer, the other machine does not have the address.
 	contestPause = time.Second
 	contestTries = 3
-	// contestInterval is the time until the next question to a machine that has it. For each answer about an IPv6 address, the kernel
-	// of this host may write a line into its log.
-	contestInterval = 30 * time.Second
+	// contestInterval is the time until the next question to a machine that has it. It is longer for an IPv6 address: for each
+	// answer, the kernel of this host may write a line into its log.
+	contestInterval, contestIntervalIPv6 = 3 * time.Second, 30 * time.Second
 )
 
 // contest is another machine that may have a virtual IP of this host, too.
@@ -50,6 +50,9 @@ func (m *Manager) contend(h *holding, sent claim, now time.Time) {
 		return
 	default:
 		c.with, c.asked, c.next = from, 0, now.Add(contestInterval)
+		if h.at.Addr().Is6() {
+			c.next = now.Add(contestIntervalIPv6)
+		}
 		if c.known {
 			return
 		}

@@ -202,8 +202,16 @@ func (x *search) add(all ...problem.Problem) {
 // collect adds the problems that a host has raised.
 func (x *search) collect(h *Host) {
 	for _, p := range h.Facts.Problems {
-		x.add(p.At(cmp.Or(p.Host, h.Address)).Unfold()...)
+		if !x.isHearsay(p, h) {
+			x.add(p.At(cmp.Or(p.Host, h.Address)).Unfold()...)
+		}
 	}
+}
+
+// isHearsay reports whether a host only repeats an earlier report of another one, which now answers for itself.
+func (x *search) isHearsay(p problem.Problem, teller *Host) bool {
+	source := x.hosts[p.Host]
+	return p.Code == problem.AddressConflict.Code && source != nil && source != teller && source.IsAlive() && source.Untold == nil && !source.Unanswered
 }
 
 // telling returns the hosts whose facts count.
