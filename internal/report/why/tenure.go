@@ -228,7 +228,7 @@ func (s *story) mayBeLonger(o *outage) bool {
 		return true
 	}
 	return s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
-		return slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
+		return s.isUnwatchedBeside(t, o) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
 }
 

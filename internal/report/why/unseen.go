@@ -29,6 +29,16 @@ func (s *story) mayBeShorter(o *outage) bool {
 	return o.atMost || s.service.IsExclusive() && o.reasons[0].isOfDaemon() && len(o.unseen) == 0
 }
 
+// isUnwatchedBeside reports whether a host with a journal had the service just before or after an outage, and nobody saw what its clients got.
+func (s *story) isUnwatchedBeside(t *tenure, o *outage) bool {
+	isUnwatchedAt := func(at time.Time) bool {
+		has := func(l *lapse) bool { return l.has(at) }
+		isStalled := slices.ContainsFunc(t.stalls, func(stall span) bool { return stall.has(at) })
+		return t.has(at) && !slices.ContainsFunc(t.lapses, has) && (isStalled || slices.ContainsFunc(s.unwatched(t), has))
+	}
+	return !t.seen && (isUnwatchedAt(o.from.Add(-moment)) || !o.lasts() && isUnwatchedAt(o.to.Add(moment)))
+}
+
 // unseenParts returns those of an outage, each with the reason that began it.
 func (s *story) unseenParts(o *outage) (all []*lapse) {
 	for i, r := range o.reasons {
