@@ -114,7 +114,7 @@ var (
 			"If they do, look at the network, routes and firewall (port {port}, UDP and TCP) on both sides, and at the auth-key.",
 	})
 	NoVoters = Define[OfPeers](Row{
-		Code: "no-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared,
+		Code: "no-voters", Kind: KindArbiter, Severity: Warning, Effect: StopsLeases, Spread: Shared, NotedAtOnce: true,
 		Title: "no quorum", Reason: "no vote from {peers}",
 		Remedy: "Exclusive services need most voters: start or repair one of them. If they are gone for good, mrkmctl arbiter has the next step.",
 	})

@@ -75,6 +75,8 @@ type Row struct {
 	Flickers bool `json:"-"`
 	// Journaled reports that the journal has the fault as an event of its own, such as unhealthy.
 	Journaled bool `json:"-"`
+	// NotedAtOnce reports that one look is enough for the journal, because finding the problem takes a test of its own.
+	NotedAtOnce bool `json:"-"`
 	// Alert is the Prometheus alert that has the problem. MurakumoProblem leaves it out while that
 	// alert is pending or fires.
 	Alert string `json:"-"`

@@ -89,6 +89,7 @@ var (
 		Remedy: "Repair that, then run there: mrkmctl run-hook {alias}",
 	})
 	PromotionFailed = TakeoverFailed.If("the service is a database", Row{
+		Title: "{host} failed to become the primary of {alias}", // also again, after its server has ended
 		Remedy: "If that is a fault of this host, and is still there, repair it. While no host serves, the daemon tries again every 30 s. " +
 			"To try at once, run there: mrkmctl run-hook {alias}",
 	})

@@ -165,6 +165,12 @@ var failedSteps = map[string]string{
 	"217": " (systemd: see User=)",
 	"222": " (systemd: see StandardError=)",
 	"226": " (systemd: a path of its sandbox is missing)",
+	"233": " (systemd: see RuntimeDirectory=)",
+	"238": " (systemd: see StateDirectory=)",
+	"239": " (systemd: see CacheDirectory=)",
+	"240": " (systemd: see LogsDirectory=)",
+	"241": " (systemd: see ConfigurationDirectory=)",
+	"243": " (systemd: see LoadCredential=)",
 }
 
 func ending(code, status string) string {

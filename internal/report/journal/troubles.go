@@ -37,7 +37,7 @@ func (t trouble) over(now time.Time) Entry {
 }
 
 // Update takes the problems of one look, and returns what the journal needs. What is over before the
-// next look is no trouble. A problem that gets other faults or another manner is not over: another Trouble replaces its entry.
+// next look is no trouble, unless its row has NotedAtOnce. A problem that gets other faults or another manner is not over: another Trouble replaces its entry.
 // words returns the texts of a problem.
 func (t Troubles) Update(all []problem.Problem, now time.Time, words func(problem.Problem) problem.Words) (entries []Entry) {
 	lasting := map[problem.Key]bool{}
@@ -48,10 +48,12 @@ func (t Troubles) Update(all []problem.Problem, now time.Time, words func(proble
 		key := p.Key()
 		lasting[key] = true
 		known, seen := t[key]
-		switch {
-		case !seen:
+		if !seen {
 			known.since = now
 			known.Entry = troubleEntry(p, words(p), now)
+		}
+		switch {
+		case !seen && !p.NotedAtOnce:
 		case !known.written:
 			known.written = true
 			entries = append(entries, known.Entry)

@@ -205,6 +205,11 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		if p.Alias == s.alias && p.touches(o.span) && slices.Contains(problem.OfClientChecks, p.Code) {
 			p.told = true // it is what testers saw of this outage
 		}
+		for _, effect := range p.consequences {
+			if effect.Code == problem.NoVoters.Code && s.hinders(effect, in) {
+				s.blameQuorum(in, effect)
+			}
+		}
 		if !s.hinders(p, in) && !s.harmsBeside(p, in) && !s.costsQuorum(p, in, troubles) {
 			continue
 		}
