@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 )
 
 // This file lets package availability judge the cluster, and gives each state its findings.
@@ -86,12 +87,30 @@ func (x *search) dateSubjects() {
 			}
 		}
 	}
+	x.dateSilences()
 	x.hedges = hedges{relapsed: x.relapses(), mayBeOlder: map[availability.Subject]bool{}}
 	x.extendAcrossHosts()
 	x.shortenOutages()
 	x.hedgeSequels()
 	x.hedgeUndated(dated)
 	x.hedgeLateNews()
+}
+
+// dateSilences dates the outages that no host records yet from the last heartbeat of the active host. If no standby
+// can take over, they are recorded only when gossip finds that host dead.
+func (x *search) dateSilences() {
+	for _, service := range x.Services {
+		s := x.standings[availability.OfService(service.Name)]
+		if !s.Vacant || s.State != availability.Down || !s.Since.IsZero() || !service.HasDuty() {
+			continue
+		}
+		for _, c := range service.Select(service.IsLastActive) {
+			if h := x.hosts[c.Address]; h != nil && h.Watched && c.Contact == roster.Silent && c.Healthy {
+				s.Since, s.Unnoticed = h.Heard, x.Now.Sub(h.Heard)
+				x.standings[s.Subject] = s
+			}
+		}
+	}
 }
 
 // datedBy returns a standing with the beginning of a period.

@@ -142,6 +142,8 @@ func TestAddressConflictIgnoresSender(t *testing.T) {
 		defer c.Stop()
 		time.Sleep(5 * time.Second)
 		source, receiver, affected := c.Hosts[0], c.Hosts[1], c.Hosts[2]
+		affected.Unplug() // requests for it reach the other machine
+		time.Sleep(30 * time.Second)
 		request := fmt.Sprintf(`{"taken":{"address":"%v","link":"02:00:00:00:00:01"}}`, affected.Addr)
 		if _, err := source.Core().Peers.Do(t.Context(), receiver.Addr, []byte(request)); err != nil {
 			t.Fatal(err)

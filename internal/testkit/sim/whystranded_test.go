@@ -29,3 +29,19 @@ func TestShortLossOfQuorum(t *testing.T) {
 		})
 	}
 }
+
+// TestHeadlineWithoutTakeover: the outage has a length before gossip finds the active host dead.
+func TestHeadlineWithoutTakeover(t *testing.T) {
+	oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		next.Break()
+		c.Hosts[2].Break()
+		time.Sleep(time.Minute)
+		c.Hosts[0].Kill()
+		time.Sleep(5 * time.Second)
+		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for up to 5 s")
+		next.Mend()
+		c.Within(time.Minute, "the takeover", func() string { return c.Acts(next) })
+		return next
+	})
+}
