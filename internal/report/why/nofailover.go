@@ -24,7 +24,8 @@ var (
 // isStranded reports whether no failover ended an outage in the usual time: it lasts, a failed
 // host has recovered, or the next host could not serve at first. Only then do the other hosts matter.
 func (s *story) isStranded(o *outage, delays []Reason) bool {
-	if o.reasons[0].Code == Unserved { // the host passed its check, so no other one was to take over
+	wantsFailover := slices.ContainsFunc(during(s.timeline.events[s.alias], o.span), (*Event).isFailure)
+	if o.reasons[0].Code == Unserved && !wantsFailover { // the host passed its check, so no other one was to take over
 		return false
 	}
 	if o.next == nil || o.next.node == o.reasons[0].Node || o.hasFailedCheckOn(o.next.node) || s.dutiless {
@@ -124,6 +125,9 @@ func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) (_ Code, sin
 	if run := last(s.runs[host], func(r *run) bool { return !r.from.After(at) }); run != nil {
 		switch {
 		case run.has(at):
+			if cuts := s.cuts(host, span{at, at}); cuts != nil { // or its machine was paused
+				return StandbySilent, cuts[0].from
+			}
 		case run.stop != nil:
 			return StandbyStopped, run.to
 		case s.crashTime(host, run).Before(at):

@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 )
@@ -110,6 +111,7 @@ func (s *story) outages() []*outage {
 			o.atMost = false
 		}
 		o.unseen = s.unseenParts(o)
+		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], Reason.isFault)...)
 		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0
 	}
 	if o := last(all, (*outage).lasts); o != nil {
@@ -117,6 +119,9 @@ func (s *story) outages() []*outage {
 	}
 	return selected(all, func(o *outage) bool { return o.isNoticeable(s.now) && o.to.After(horizon) })
 }
+
+// isFault is false for the wait until a new host has proved itself. That only dates the end of an outage.
+func (r Reason) isFault() bool { return r.problem != string(problem.UnitsUnproven.Code) }
 
 // gapsInService returns the times between those in which a host served clients, and the time after the last one.
 func (s *story) gapsInService() (all []*outage) {
@@ -252,7 +257,9 @@ func (s *story) delays(o *outage) (all []Reason) {
 		case e.is(journal.HookEnded) && e.Entry.Status == "active" && waited.length(s.now) >= slowHook:
 			all = append(all, Reason{Code: SlowHook, Time: waited.from, Node: e.Node, Seconds: e.Entry.Seconds})
 		case e.is(journal.Waited) && waited.length(s.now) >= time.Second && (takers[e.Node] || !anyTaker):
-			all = append(all, s.wait(e, waited))
+			wait := s.wait(e, waited)
+			wait.lacksPauses = wait.Code == waitData && s.nextOn(e.Node, waited.from, (*Event).isFailure).Before(o.to)
+			all = append(all, wait)
 		}
 	}
 	if t := o.next; t != nil && t.took != nil && t.active != nil && t.from.Equal(o.to) { // as by units, or a promotion
@@ -264,6 +271,18 @@ func (s *story) delays(o *outage) (all []Reason) {
 	}
 	if t := o.next; t != nil && t.delivered != nil && t.from.Equal(o.to) {
 		all = append(all, Reason{Code: Delivery, Time: t.active.Time, Node: t.node, Seconds: t.from.Sub(t.active.Time).Seconds()})
+	}
+	return addedUp(all)
+}
+
+// addedUp makes one of the equal delays of an outage. A host records one for each of its attempts.
+func addedUp(delays []Reason) (all []Reason) {
+	for _, r := range delays {
+		if i := slices.IndexFunc(all, r.isLike); i >= 0 && r.isDelay() {
+			all[i].Seconds += r.Seconds
+		} else {
+			all = append(all, r)
+		}
 	}
 	return all
 }

@@ -43,6 +43,8 @@ type Reason struct {
 	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
 	// the outage, or its check had no result yet.
 	isRecovery bool
+	// lacksPauses reports that Seconds has only the attempts of a host, and not the time between them.
+	lacksPauses bool
 	// hasAlternative reports, of a wait for data, that those of another host than Other would have ended it, too.
 	hasAlternative bool
 	// isNeverServed reports, of an unknown cause, that no journal has a service that could have ended.
@@ -173,10 +175,14 @@ func (t *timeline) fill(text string, r Reason, alias string) string {
 	if len(r.Hosts) == len(t.nodes) && r.Code != waitLease {
 		hosts = "all hosts"
 	}
+	length := exactly(seconds(r.Seconds))
+	if r.lacksPauses {
+		length = "at least " + length
+	}
 	return strings.NewReplacer(
 		"{node}", t.name(r.Node), "{other}", t.name(r.Other), "{hosts}", hosts, "{alias}", alias,
 		"{product}", r.Product, "{detail}", r.Detail,
-		"{user}", t.operator(r.User, r.From), "{keys}", strings.Join(r.Keys, ", "), "{seconds}", exactly(seconds(r.Seconds)),
+		"{user}", t.operator(r.User, r.From), "{keys}", strings.Join(r.Keys, ", "), "{seconds}", length,
 	).Replace(shell.QuoteIn(text, "{alias}", alias))
 }
 

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -43,5 +44,23 @@ func TestHeadlineWithoutTakeover(t *testing.T) {
 		next.Mend()
 		c.Within(time.Minute, "the takeover", func() string { return c.Acts(next) })
 		return next
+	})
+}
+
+// TestOnlySoundHostIsAway: the units fail on two hosts. The outage says why the third one did not serve, and does not blame its start.
+func TestOnlySoundHostIsAway(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		sound, began := c.Hosts[2], time.Now()
+		heal := c.Net.Cut(func(from, to netip.Addr) bool { return (from == sound.Addr) != (to == sound.Addr) })
+		for _, h := range c.Hosts[:2] {
+			h.EditUnit("server", func(u *sim.Unit) { u.StartFails = "it has no directory" })
+		}
+		c.Hosts[0].EditUnit("server", kill)
+		time.Sleep(30 * time.Second)
+		heal()
+		c.Within(time.Minute, "the takeover", func() string { return c.Acts(sound) })
+		time.Sleep(10 * time.Second)
+		wantWords(t, historySince(t, sound, began), "1 outage", "no failover to server-03: it did not respond", "!have just started.")
+		return sound
 	})
 }
