@@ -28,7 +28,7 @@ type unconfirmed struct {
 // confirmByClients returns a failed step for each such service of this host.
 func (c *Commands) confirmByClients(ctx context.Context) (refusals []control.Step) {
 	for _, u := range c.awaitClientChecks(ctx) {
-		text := fmt.Sprintf("%sthe client-check of %s has not succeeded at %s: %s. To serve it here, run mrkmctl undrain, then mrkmctl move %s %s",
+		text := fmt.Sprintf("%sthe client-check of %s has not succeeded at %s: %s. If it works here, run mrkmctl undrain, then mrkmctl move %s %s",
 			doNotStop, u.alias, c.label(u.active), cmp.Or(u.failure, "no test has ended"), shell.Word(u.alias), shell.Word(c.label(c.View().Self())))
 		refusals = append(refusals, control.Step{Alias: u.alias, Text: text, Failed: true})
 	}

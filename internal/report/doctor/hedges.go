@@ -85,10 +85,14 @@ func (x *search) hedgeLateNews() {
 	}
 }
 
-// hedgeUndated marks the outages that are so new that no host has compared them with the time before.
+// datedWithin is how soon a host records a state at the latest: it notices the fault, and looks every 5 s.
+const datedWithin = 10 * time.Second
+
+// hedgeUndated marks the states that are so new that no host has compared them with the time before.
 func (x *search) hedgeUndated(dated map[availability.Subject]bool) {
 	for subject, s := range x.standings {
-		if s.State == availability.Down && !dated[subject] && x.Now.Sub(s.Since) < smallDoubt {
+		isHarm := s.State == availability.Down || s.State == availability.Degraded
+		if isHarm && !dated[subject] && x.Now.Sub(s.Since) < datedWithin {
 			x.mayBeOlder[subject] = true
 		}
 	}

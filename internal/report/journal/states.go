@@ -106,6 +106,9 @@ func (c condition) differsAtMostInManner(other condition) bool {
 	return c == other
 }
 
+// firstTries is how long after its first look a daemon can first meet a fault that is older.
+const firstTries = 2 * time.Second
+
 // mannerLasts is the shortest time between two entries that differ only in their manners.
 const mannerLasts = 2 * time.Second
 
@@ -183,7 +186,7 @@ func (s *States) Update(look Look) []Entry {
 			c.orEarlier, c.unnoticed, c.interrupted = before.orEarlier, before.unnoticed, before.interrupted
 		} else {
 			// The first look finds all well with what the daemon is still trying for the first time.
-			c.orEarlier = !isOld || before.state == availability.Unknown || !c.changed.After(s.first)
+			c.orEarlier = !isOld || before.state == availability.Unknown || c.changed.Sub(s.first) <= firstTries
 			c.orEarlier = c.orEarlier || standing.OrEarlier || s.mayBeOlder(c, before)
 			if c.orEarlier && (standing.FromLastGood || c.code == problem.CheckFails.Code || c.cause.BeginsEarly) {
 				c.since = look.Time // the last good check is no lower bound: clients can have been served after it
