@@ -266,6 +266,8 @@ type Source struct {
 	// Replaces is about the local data, and is set only in the argument of [Server.Copy]. No other
 	// host can send it.
 	Replaces OldData `json:"-"`
+	// IsRebuild reports, in that argument, that an operator has ordered the copy. The local data may be wrong, whatever their position.
+	IsRebuild bool `json:"-"`
 	// ReusesGTIDs reports that this primary has gone back behind the local data, so equal GTIDs prove nothing.
 	// It is for [Server.Repair], and no other host can send it.
 	ReusesGTIDs bool `json:"-"`

@@ -91,6 +91,13 @@ func TestRedis(t *testing.T) {
 		})
 	}
 	replicas()
+	// Now its data differ although it has the position of the primary.
+	for _, command := range []string{"CONFIG SET replica-read-only no", "SET stray 1", "CONFIG SET replica-read-only yes"} {
+		wait(t, command, settle, func() string { return want(redisCLI(t, all[2], strings.Fields(command)...), "OK") })
+	}
+	all[2].mrkmctl(t, "--rebuild", "cache")
+	wait(t, "the rebuild has replaced them", 40*time.Second, func() string { return want(redisCLI(t, all[2], "EXISTS", "stray"), "0") })
+	replicas()
 	wait(t, "a database that is set up as in the manual has no problem", settle, func() string {
 		if text := all[0].mrkmctl(t, "--doctor"); strings.Contains(text, "cache") {
 			return text

@@ -3,7 +3,6 @@ package program
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"time"
 
 	"murakumo/internal/database"
@@ -11,7 +10,7 @@ import (
 
 // This file replaces the data of a replica.
 
-// begunCopy is a copy that a [Builtin] server was told to get. It goes on with that after a failed
+// begunCopy is the copy of a rebuild that a [Builtin] server was told to get. It goes on with that after a failed
 // attempt, so the next attempt must not make it begin again.
 type begunCopy struct {
 	runID      string // a restart can bring the old history back
@@ -36,7 +35,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (database.Posit
 
 // receiveCopy returns when the server has the data of a primary.
 func (s *Server) receiveCopy(ctx context.Context, from database.Source) error {
-	oldHistory, err := s.beginCopy(ctx, from.Host)
+	oldHistory, err := s.beginCopy(ctx, from)
 	if err != nil {
 		return err
 	}
@@ -46,17 +45,17 @@ func (s *Server) receiveCopy(ctx context.Context, from database.Source) error {
 	})
 }
 
-// beginCopy tells the server to get the data of a primary. A program decides by itself what to transfer.
-func (s *Server) beginCopy(ctx context.Context, primary netip.Addr) (oldHistory string, err error) {
+// beginCopy tells the server to get the data of a primary. It decides by itself what to transfer, except in the rebuild of a [Builtin].
+func (s *Server) beginCopy(ctx context.Context, from database.Source) (oldHistory string, err error) {
 	b, ok := s.controller.(Builtin)
-	if !ok {
-		return "", s.controller.Follow(ctx, primary)
+	if !ok || !from.IsRebuild {
+		return "", s.controller.Follow(ctx, from.Host)
 	}
 	own, _ := s.controller.Status(ctx) // without an answer, the copy begins again
 	if begun := s.begunCopy.Load(); begun != nil && begun.runID == own.RunID {
-		return begun.oldHistory, s.controller.Follow(ctx, primary)
+		return begun.oldHistory, s.controller.Follow(ctx, from.Host)
 	}
-	if oldHistory, err = b.FollowAnew(ctx, primary); err == nil && own.RunID != "" {
+	if oldHistory, err = b.FollowAnew(ctx, from.Host); err == nil && own.RunID != "" {
 		s.begunCopy.Store(&begunCopy{runID: own.RunID, oldHistory: oldHistory})
 	}
 	return oldHistory, err

@@ -21,7 +21,7 @@ func TestCopyReplacesDataThatDiffer(t *testing.T) {
 		replica.want("wrong", "GET", "price")
 
 		from := primary.asSource()
-		from.Offset = 0 // the primary has been idle
+		from.IsRebuild, from.Offset = true, 0 // the primary has been idle
 		_, err := replica.Copy(t.Context(), from)
 		ok(t, err)
 		replica.want("right", "GET", "price")
@@ -43,16 +43,18 @@ func TestCopyGoesOnAfterAnAttempt(t *testing.T) {
 			}
 			return nil
 		}
+		from := primary.asSource()
+		from.IsRebuild = true
 		attempt, giveUp := context.WithCancel(t.Context())
 		go func() {
 			defer giveUp()
 			_ = needs.Poll(askedOnce) // the last line tests that
 		}()
-		if _, err := replica.Copy(attempt, primary.asSource()); err == nil {
+		if _, err := replica.Copy(attempt, from); err == nil {
 			t.Fatal("the copy has ended before the primary began it")
 		}
 		primary.want("OK", "CONFIG", "SET", "repl-diskless-sync-delay", "0")
-		_, err := replica.Copy(t.Context(), primary.asSource())
+		_, err := replica.Copy(t.Context(), from)
 		ok(t, err)
 		ok(t, askedOnce())
 	})

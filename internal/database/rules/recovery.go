@@ -140,7 +140,7 @@ func (s *step) startCopy(from database.Source) {
 	if why := s.copyReason(); why != "" {
 		s.noteRecovery("begins to copy the data of the primary: " + why)
 	}
-	from.Replaces = s.oldData(from)
+	from.Replaces, from.IsRebuild = s.oldData(from), s.Recovery.RebuildOrdered
 	s.Server.Empty = true
 	s.assumeLoading()
 	s.Data.ReplicationHalted = false
