@@ -20,7 +20,7 @@ func joinColons(tokens token.Tokens) (joined token.Tokens) {
 			open = open[:max(0, len(open)-1)]
 		}
 		isInList := len(open) > 0 && open[len(open)-1] == token.SequenceStartType
-		if n := splitValue(tokens[i:]); isInList && n > 0 && t.Prev.Indicator != token.QuotedScalarIndicator {
+		if n := splitValue(tokens[i:]); isInList && n > 0 && beginsItem(t) {
 			origin := ""
 			for _, part := range tokens[i : i+n] {
 				origin += part.Origin
@@ -33,13 +33,22 @@ func joinColons(tokens token.Tokens) (joined token.Tokens) {
 	return joined
 }
 
+// beginsItem reports whether only comments are between a token of a list and the bracket or comma before it.
+func beginsItem(t *token.Token) bool {
+	before := t.Prev
+	for before.Type == token.CommentType {
+		before = before.Prev
+	}
+	return before.Type == token.SequenceStartType || before.Type == token.CollectEntryType
+}
+
 // splitValue returns how many of the first tokens are one value that the lexer has split at a colon, or 0.
 func splitValue(tokens token.Tokens) int {
 	colon := 0 // as in ::1
 	if tokens[0].Indicator == token.NotIndicator {
 		colon = 1
 	}
-	if len(tokens) < colon+2 || tokens[colon].Type != token.MappingValueType {
+	if len(tokens) < colon+2 || tokens[colon].Type != token.MappingValueType || tokens[colon].Position.Line != tokens[0].Position.Line {
 		return 0
 	}
 	if rest := tokens[colon+1]; rest.Indicator != token.NotIndicator || strings.IndexFunc(rest.Origin, unicode.IsSpace) == 0 {

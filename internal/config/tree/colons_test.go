@@ -12,7 +12,7 @@ func TestColonsInListWithinBraces(t *testing.T) {
 		values := rapid.SliceOfN(rapid.SampledFrom([]string{
 			"10.0.0.1:80", "web:8080", "fd00::1", "2001:db8::1/64", "2001:db8::", "fd00::/8", "::1", "::/0", "tls://10.0.0.1:853#dns", "plain",
 		}), 1, 4).Draw(t, "values")
-		blank := rapid.SampledFrom([]string{"", " ", "\n  "}).Draw(t, "blank")
+		blank := rapid.SampledFrom([]string{"", " ", "\n  ", " # a comment\n  "}).Draw(t, "blank")
 		text := "outer: {list: [" + blank + strings.Join(values, ","+blank) + ", key: value, \"json\":1], next: 1}\n"
 		var r Report
 		root := r.Parse(NewSource("f", 0, []byte(text)))
