@@ -172,7 +172,7 @@ func (c *Commands) voterProblems(ctx context.Context) []problem.Problem {
 		return nil
 	}
 	holds := func(h roster.Candidate) bool { return isActive(h) && !c.missesHeartbeats(h.Address) } // the table takes 10 s longer
-	doubts := func(d config.Duty) bool { // voters without a leader still answer what they have stored
+	doubts := func(d config.Duty) bool {                                                            // voters without a leader still answer what they have stored
 		return d.Exclusive && (c.Leases.Token(d.Name) != 0 && !c.Leases.Arbiter.Works() || !slices.ContainsFunc(c.service(d.Name).Candidates, holds))
 	}
 	if len(c.voters.Problems()) == 0 && !slices.ContainsFunc(c.Config().Duties, doubts) {

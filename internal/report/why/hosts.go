@@ -74,10 +74,13 @@ func (t *timeline) troubles(stories []*story) (all []*trouble) {
 func (t *timeline) untold(troubles []*trouble) []*trouble {
 	asked := selected(troubles, func(p *trouble) bool { return !p.to.Before(t.asked) })
 	for _, p := range asked {
-		p.told = p.told || t.isRecorded(p)
+		p.told = p.told || t.isRecorded(p) || p.isPassing()
 	}
 	return selected(t.joinTroubles(asked, flapping), func(p *trouble) bool { return !p.told })
 }
+
+// isPassing reports whether only one look has found a trouble. It can explain an outage, and is no incident by itself.
+func (p *trouble) isPassing() bool { return p.NotedAtOnce && p.to.Before(p.from.Add(2*lookInterval)) }
 
 // joinTroubles makes one of the troubles that are the same fault, and return within a pause.
 func (t *timeline) joinTroubles(troubles []*trouble, pause time.Duration) (all []*trouble) {

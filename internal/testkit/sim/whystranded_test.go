@@ -64,3 +64,19 @@ func TestOnlySoundHostIsAway(t *testing.T) {
 		return sound
 	})
 }
+
+// TestStandbyMissesVotersBriefly: it is cut off itself, so that casts no doubt on the service.
+func TestStandbyMissesVotersBriefly(t *testing.T) {
+	oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive() }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		standby, began := c.Hosts[1], time.Now()
+		for range 5 { // each time in another second between two looks
+			time.Sleep(time.Minute)
+			heal := c.Net.Cut(func(from, to netip.Addr) bool { return (from == standby.Addr) != (to == standby.Addr) })
+			time.Sleep(7 * time.Second)
+			heal()
+		}
+		time.Sleep(time.Minute)
+		wantWords(t, historySince(t, standby, began), "no outage", "Uptime: 100 %")
+		return c.Hosts[0]
+	})
+}
