@@ -5,6 +5,7 @@ import (
 	"context"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -173,9 +174,17 @@ var failedSteps = map[string]string{
 	"243": " (systemd: see LoadCredential=)",
 }
 
+// failedStep explains a status from the range that systemd uses, and returns "" for any other one.
+func failedStep(status string) string {
+	if n, _ := strconv.Atoi(status); n < 200 || n > 245 {
+		return ""
+	}
+	return cmp.Or(failedSteps[status], " (see systemd-analyze exit-status "+status+")")
+}
+
 func ending(code, status string) string {
 	if code == "exited" {
-		return "exited with status " + status + failedSteps[status]
+		return "exited with status " + status + failedStep(status)
 	}
 	return "was killed by signal " + status
 }

@@ -45,6 +45,7 @@ func TestStates(t *testing.T) {
 		{"ActiveState=activating|SubState=auto-restart-queued|Job=7", Changing, "it is starting"},
 		{ran + failed + "ExecMainCode=1|ExecMainStatus=143", Stopped, "its main process exited with status 143"},
 		{ran + failed + "ExecMainCode=1|ExecMainStatus=217", Stopped, "its main process exited with status 217 (systemd: see User=)"},
+		{ran + failed + "ExecMainCode=1|ExecMainStatus=215", Stopped, "its main process exited with status 215 (see systemd-analyze exit-status 215)"},
 		{ran + failed + "Result=core-dump|ExecMainCode=3|ExecMainStatus=11", Stopped, "its main process was killed by signal 11"},
 		{ran + failed + "Result=oom-kill|ExecMainCode=2|ExecMainStatus=9", Stopped, "the OOM killer ended it"},
 		{ran + failed + remains + "Result=signal|ExecMainCode=2|ExecMainStatus=9", Stopped, "its main process was killed by signal 9"},

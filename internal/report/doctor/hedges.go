@@ -79,7 +79,7 @@ func (x *search) hedgeLateNews() {
 			continue
 		}
 		last := slices.MaxFunc(service.Candidates, func(a, b roster.Candidate) int { return cmp.Compare(a.Activation, b.Activation) })
-		if h := x.hosts[last.Address]; last.Activation > 0 && !last.IsGone() && h != nil && h.Untold != nil {
+		if h := x.hosts[last.Address]; last.Activation > 0 && !last.IsGone() && h != nil && (h.Untold != nil || h.Unanswered) {
 			x.mayBeOlder[s.Subject] = true
 		}
 	}

@@ -106,9 +106,6 @@ func (c condition) differsAtMostInManner(other condition) bool {
 	return c == other
 }
 
-// firstTries is how long after its first look a daemon can first meet a fault that is older.
-const firstTries = 2 * time.Second
-
 // mannerLasts is the shortest time between two entries that differ only in their manners.
 const mannerLasts = 2 * time.Second
 
@@ -185,9 +182,7 @@ func (s *States) Update(look Look) []Entry {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
 			c.orEarlier, c.unnoticed, c.interrupted = before.orEarlier, before.unnoticed, before.interrupted
 		} else {
-			// The first look finds all well with what the daemon is still trying for the first time.
-			c.orEarlier = !isOld || before.state == availability.Unknown || c.changed.Sub(s.first) <= firstTries
-			c.orEarlier = c.orEarlier || standing.OrEarlier || s.mayBeOlder(c, before)
+			c.orEarlier = standing.OrEarlier || !s.sawBeginning(c, before, standing.Vacant || standing.FromLastGood)
 			if c.orEarlier && (standing.FromLastGood || c.code == problem.CheckFails.Code || c.cause.BeginsEarly) {
 				c.since = look.Time // the last good check is no lower bound: clients can have been served after it
 			}
@@ -284,16 +279,25 @@ func (s *States) noteTakeover(subject availability.Subject, look Look) {
 	s.tookOver[subject] = look.Time
 }
 
-// mayBeOlder reports whether clients may have had a new state before this host knew of it. That is so if its problem
-// is noticed late, or if an outage follows a degraded time, or a takeover that may have helped nobody.
-func (s *States) mayBeOlder(c change, before noted) bool {
-	if c.cause.NoticedLate && !c.cause.EndsLate {
-		return true
+const (
+	// firstTries is how long after its first look a daemon can first meet a fault that is older.
+	firstTries = 2 * time.Second
+	// noticing is how long a host can seem to serve after a takeover, although it never has.
+	noticing = 7 * time.Second
+)
+
+// sawBeginning reports whether this host knows that clients did not have a new state before its date. For that,
+// it has to have watched the same host serve them, and the problem has to show in time. A short watch is enough
+// if the state dates from an event, such as a release or a last good check.
+func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool {
+	isWatched := before.state != availability.Unknown && c.changed.Sub(s.first) > firstTries
+	showsLate := c.cause.NoticedLate && !c.cause.EndsLate
+	if !isWatched || showsLate || c.state != availability.Down {
+		return isWatched && !showsLate
 	}
-	tookOver, known := s.tookOver[c.Subject]
-	followsTakeover := known && c.changed.Sub(tookOver) < time.Second
+	served := c.changed.Sub(s.tookOver[c.Subject])
 	followsDoubt := before.state == availability.Degraded && c.changed.Sub(before.since) > time.Second
-	return c.state == availability.Down && (followsTakeover || followsDoubt)
+	return !followsDoubt && (served >= noticing || datesFromEvent && served >= time.Second)
 }
 
 // noteEnd takes the state of a subject that has ended.

@@ -32,7 +32,8 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 		return true
 	}
 	absence, _ := s.absenceOf(o.next.node, o, s.middle(o))
-	return absence != "" || slices.ContainsFunc(delays, func(r Reason) bool {
+	order, lasted := s.orderOn(o.next.node, s.middle(o))
+	return absence != "" || order != "" && !lasted.lasts() || slices.ContainsFunc(delays, func(r Reason) bool {
 		return r.Code == waitOrder || r.Code == waitHealth || r.Code == Code(cause.WaitObstacle.Code)
 	})
 }

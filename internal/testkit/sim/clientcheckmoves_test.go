@@ -151,6 +151,24 @@ func TestDegradedAcrossAMove(t *testing.T) {
 	})
 }
 
+// TestOutageSoonAfterAMove: its length is exact only if the host has served for long enough to notice an earlier fault.
+func TestOutageSoonAfterAMove(t *testing.T) {
+	for served, want := range map[time.Duration]string{4 * time.Second: "DOWN for at least 1", time.Minute: "DOWN for 1"} {
+		oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+			next := c.Hosts[1]
+			time.Sleep(time.Minute)
+			if _, err := move(t, c, next); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(served)
+			blockAt(c, next, sim.Refused)
+			time.Sleep(15 * time.Second)
+			wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), want)
+			return next
+		})
+	}
+}
+
 // TestNewFaultSoonAfterAMove: what the next host has heard as a tester ends when it serves.
 func TestNewFaultSoonAfterAMove(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {

@@ -44,7 +44,7 @@ func TestServedWhileHookFails(t *testing.T) {
 			t.Errorf("the verdict is %q, since %v after the firewall", v.Text, v.Since.Sub(blocked))
 		}
 		wantWords(t, whyText(t, tester), "active on no host since "+served.UTC().Format(time.TimeOnly), "Cause: the client-check", "!Cause: server-02 has begun")
-		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "taking over.\n         on-activate failed on server-02", "!meanwhile")
+		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "taking over.\n         on-activate failed on server-02", "!meanwhile: server-02")
 
 		opened := time.Now()
 		blockAt(c, nil, sim.Open)
