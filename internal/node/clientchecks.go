@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/netip"
+	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
@@ -19,7 +20,8 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached, Refute: c.tester.Refute,
-		IsListenerDown: func(name string) bool { return c.IsListenerDown(name) }, HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound,
+		ListenerDown: func(name string) (time.Time, bool) { return c.ListenerDown(name) },
+		HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
 	c.Commands.ProvenChecks = c.observer.Proven

@@ -52,6 +52,8 @@ type ClientCheck struct {
 	// ListenerDown reports that the check has succeeded once, and tests only a listener that is down on the active host.
 	// That host is then a witness, too.
 	ListenerDown bool
+	// ListenerSince is since when that is so without any test.
+	ListenerSince time.Time
 	// UnitDown reports that a unit has died on the active host, which so agrees with a single tester that fails.
 	UnitDown bool
 	// Unfinished reports that the host is still taking over. It does not claim to serve, so it agrees with a single tester that fails.
@@ -132,7 +134,7 @@ func (c ClientCheck) Contradiction(stands bool) []problem.Problem {
 
 // listenerDown returns TestedListenerDown. It dates from the start of the failed tests: a test that hangs fails only at its timeout.
 func (c ClientCheck) listenerDown(failing []Test) problem.Problem {
-	var since time.Time
+	since := c.ListenerSince
 	if len(failing) > 0 {
 		since = slices.MaxFunc(failing, bySince).Since
 	}

@@ -43,8 +43,8 @@ type Options struct {
 	// whether the testers get the service here nevertheless.
 	IsFailing  func(alias string) bool
 	SetReached func(alias string, reached bool)
-	// IsListenerDown reports whether a listener of this host has that state.
-	IsListenerDown func(name string) bool
+	// ListenerDown reports whether a listener of this host has that state, and since when.
+	ListenerDown func(name string) (since time.Time, isDown bool)
 	// HasDyingUnit reports whether a unit of an alias has died on this host soon after its start, and has not lasted since.
 	HasDyingUnit func(alias string) bool
 	// WhyUnbound returns why nothing listens at the port that the client check of an alias tests, if this host can prove it.
@@ -256,8 +256,14 @@ func (o *Observer) judge() (hasChecks bool) {
 
 // inside returns what this host knows of the port that a check tests. It looks at sockets only while a test fails.
 func (o *Observer) inside(c clientCheck, w *watch) (in inside) {
-	works := func(listener string) bool { return !o.IsListenerDown(listener) }
-	in.listenerDown = len(c.listeners) > 0 && !slices.ContainsFunc(c.listeners, works)
+	in.listenerDown = len(c.listeners) > 0
+	for _, listener := range c.listeners {
+		since, isDown := o.ListenerDown(listener)
+		in.listenerDown = in.listenerDown && isDown
+		if since.After(in.listenerSince) {
+			in.listenerSince = since
+		}
+	}
 	if w.failingTesters() > 0 {
 		in.unbound, in.unitDown = o.WhyUnbound(c.duty), o.HasDyingUnit(c.duty.Name)
 	}

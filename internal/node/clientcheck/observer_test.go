@@ -1,6 +1,7 @@
 package clientcheck
 
 import (
+	"cmp"
 	"log/slog"
 	"net/netip"
 	"testing"
@@ -18,10 +19,11 @@ import (
 // activeHost is an observer of the alias web, whose client check tests the listener front.
 type activeHost struct {
 	*Observer
-	t            *testing.T
-	check        clientCheck
-	listenerDown bool
-	unbound      problem.Faults
+	t             *testing.T
+	check         clientCheck
+	listenerSince time.Time // zero: the poll before
+	listenerDown  bool
+	unbound       problem.Faults
 }
 
 // The replies of a tester.
@@ -39,10 +41,12 @@ func newActiveHost(t *testing.T, isProven bool, heard verdict) *activeHost {
 	h := &activeHost{t: t}
 	h.Observer = NewObserver(Options{
 		State: state.Open(t.TempDir(), netip.MustParseAddr("192.0.2.1"), slog.New(slog.DiscardHandler)), Changed: wake.New(),
-		HasDyingUnit:   func(string) bool { return false },
-		IsListenerDown: func(name string) bool { return name == "front" && h.listenerDown },
-		Refute:         func(string) {},
-		WhyUnbound:     func(config.Duty) problem.Faults { return h.unbound },
+		HasDyingUnit: func(string) bool { return false },
+		ListenerDown: func(name string) (time.Time, bool) {
+			return cmp.Or(h.listenerSince, time.Now().Add(-pollInterval)), name == "front" && h.listenerDown
+		},
+		Refute:     func(string) {},
+		WhyUnbound: func(config.Duty) problem.Faults { return h.unbound },
 	})
 	h.Apply(&config.Config{
 		Duties:  []config.Duty{{Name: "web", ClientCheck: script, VIPs: []config.VIP{{Prefix: netip.MustParsePrefix("192.0.2.100/24")}}}},
@@ -232,4 +236,19 @@ func TestOutageOfListenerDatesFromHangingTests(t *testing.T) {
 			t.Errorf("down for %v, want %v", got, second.FailingFor)
 		}
 	})
+}
+
+// A listener finds that its backends hang only at a timeout. Without a tester, the outage is as old as its own.
+func TestOutageBeginsWithListener(t *testing.T) {
+	for untested, want := range map[time.Duration]time.Duration{time.Minute: 5 * time.Second, 3 * time.Second: 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newActiveHost(t, true, verdict{})
+			h.pass(time.Minute, succeeds)
+			h.pass(untested)
+			h.listenerDown, h.listenerSince = true, time.Now().Add(-5*time.Second)
+			if h.judge(); h.verdict().For != want {
+				t.Errorf("%v after the last success: down for %v, want %v", untested, h.verdict().For, want)
+			}
+		})
+	}
 }

@@ -34,6 +34,8 @@ type watch struct {
 	confirmed time.Time
 	// failed is when a test last failed as expected, or the watch began.
 	failed time.Time
+	// replied is when a tester last had a result, or the watch began.
+	replied time.Time
 	// neverFailed reports that all tests succeeded when the watch before ended, and that none has failed since.
 	neverFailed bool
 	// wasDown is [availability.ClientCheck.WasDownHere].
@@ -52,16 +54,18 @@ type reply struct {
 
 // inside is what the active host itself knows of the port that is tested.
 type inside struct {
-	listenerDown bool
-	unitDown     bool
-	unbound      problem.Faults
+	listenerDown  bool
+	listenerSince time.Time
+	unitDown      bool
+	unbound       problem.Faults
 }
 
 // newWatch returns a watch with the verdict that the host remembers. The host has not served before since.
 func newWatch(c clientCheck, expected expectation, m memory, since time.Time) *watch {
 	w := &watch{
 		series: uint16(rand.Uint32()), replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{},
-		expected: expected, judged: since, confirmed: since, failed: since, insideKnown: since.Add(c.timeout + verdictOutlasts),
+		expected: expected, judged: since, confirmed: since, failed: since, replied: since,
+		insideKnown: since.Add(c.timeout + verdictOutlasts),
 	}
 	w.judge(c, m, inside{}, since)
 	return w
@@ -85,7 +89,7 @@ func (w *watch) note(tester netip.Addr, r result, now time.Time) {
 		delete(w.refused, tester)
 	}
 	if hasResult := r != (result{}); hasResult {
-		w.replies[tester] = reply{r, now}
+		w.replies[tester], w.replied = reply{r, now}, now
 	}
 }
 
@@ -129,6 +133,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	tested.WasDownHere = w.wasDown
 	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
 		w.insideKnown = now
+		tested.ListenerSince = slices.MaxFunc([]time.Time{in.listenerSince, w.replied}, time.Time.Compare)
 		if tested.HasFailure() {
 			w.insideKnown = now.Add(c.timeout + verdictOutlasts)
 		}

@@ -94,12 +94,16 @@ func (c *Commands) stillLasting() []availability.Period {
 	})
 }
 
-// IsListenerDown reports whether a listener of this host was down at the latest look.
-func (c *Commands) IsListenerDown(name string) bool {
-	lasting := c.lasting.Load()
-	return lasting != nil && slices.ContainsFunc(*lasting, func(p availability.Period) bool {
-		return p.Kind == availability.Listener && p.Name == name && p.State == availability.Down
-	})
+// ListenerDown reports whether a listener of this host was down at the latest look, and since when.
+func (c *Commands) ListenerDown(name string) (since time.Time, isDown bool) {
+	if lasting := c.lasting.Load(); lasting != nil {
+		for _, p := range *lasting {
+			if p.Kind == availability.Listener && p.Name == name && p.State == availability.Down {
+				return p.From, true
+			}
+		}
+	}
+	return since, false
 }
 
 // withListenersNow replaces the periods of listeners by those of a look that is not stored. Between two looks, a new state would
