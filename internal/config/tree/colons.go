@@ -48,7 +48,8 @@ func splitValue(tokens token.Tokens) int {
 	if tokens[0].Indicator == token.NotIndicator {
 		colon = 1
 	}
-	if len(tokens) < colon+2 || tokens[colon].Type != token.MappingValueType || tokens[colon].Position.Line != tokens[0].Position.Line {
+	spansLines := strings.Contains(strings.TrimLeftFunc(tokens[0].Origin, unicode.IsSpace), "\n")
+	if len(tokens) < colon+2 || tokens[colon].Type != token.MappingValueType || spansLines {
 		return 0
 	}
 	if rest := tokens[colon+1]; rest.Indicator != token.NotIndicator || strings.IndexFunc(rest.Origin, unicode.IsSpace) == 0 {

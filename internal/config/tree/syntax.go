@@ -203,7 +203,7 @@ var wordings = []struct{ parser, message string }{
 	{"multi-line header", "the lines of the block are not indented as | or > requires"},
 	{"indent", "the lines of the block are not indented as | or > requires"},
 	{"header option", "unknown character after | or >"},
-	{"invalid key for this map", "a key in brackets: expected key: value"},
+	{"invalid key for this map", "a key in brackets: expected key: value; put a value such as [fd00::1]:80 in quotes"},
 	{"merge key", "<<: is not allowed here"},
 	{"document separator", "--- must be alone on its line and cannot be in a value"},
 	{"YAML version", "unknown version of YAML"},

@@ -54,7 +54,7 @@ type ClientCheck struct {
 	ListenerDown bool
 	// ListenerSince is since when that is so without any test.
 	ListenerSince time.Time
-	// UnitDown reports that a unit has died on the active host, which so agrees with a single tester that fails.
+	// UnitDown reports that a unit has died soon after its start. The active host then agrees with a single tester that fails.
 	UnitDown bool
 	// Unfinished reports that the host is still taking over. It does not claim to serve, so it agrees with a single tester that fails.
 	Unfinished bool

@@ -45,7 +45,7 @@ func (s *Server) receiveCopy(ctx context.Context, from database.Source) error {
 	})
 }
 
-// beginCopy tells the server to get the data of a primary. It decides by itself what to transfer, except in the rebuild of a [Builtin].
+// beginCopy tells the server to get the data of a primary. A rebuild of a [Builtin] transfers all of them; otherwise the server decides.
 func (s *Server) beginCopy(ctx context.Context, from database.Source) (oldHistory string, err error) {
 	b, ok := s.controller.(Builtin)
 	if !ok || !from.IsRebuild {

@@ -47,7 +47,7 @@ var commandsUnapplied = dbreport.Define[unapplied](problem.Row{
 	Reason: "Redis has skipped commands of a primary, or of its append-only file: unexpected_error_replies is {count}",
 	Remedy: "The log of Redis on {host} has them, with CRITICAL. Give all hosts the same version, databases, modules and rename-command. " +
 		"After NOPERM, give the default user all permissions, even if it is off. If {host} is the primary, check the data before you restart anything. " +
-		"If {host} is a replica, then run mrkmctl rebuild {alias} there. A restart of Redis or CONFIG RESETSTAT resets the count, even if the data still differ.",
+		"If {host} is a replica, restart its Redis, and run mrkmctl rebuild {alias} there, on one host at a time. A restart of Redis or CONFIG RESETSTAT resets the count, even if the data still differ.",
 })
 
 type unapplied struct {

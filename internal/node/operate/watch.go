@@ -171,8 +171,9 @@ func (c *Commands) voterProblems(ctx context.Context) []problem.Problem {
 	if c.Leases.Arbiter == nil {
 		return nil
 	}
-	holds := func(h roster.Candidate) bool { return isActive(h) && !c.missesHeartbeats(h.Address) } // the table takes 10 s longer
-	doubts := func(d config.Duty) bool {                                                            // voters without a leader still answer what they have stored
+	// The table misses a host about 10 s after its heartbeats have ended.
+	holds := func(h roster.Candidate) bool { return isActive(h) && !c.missesHeartbeats(h.Address) }
+	doubts := func(d config.Duty) bool { // voters without a leader still answer what they have stored
 		return d.Exclusive && (c.Leases.Token(d.Name) != 0 && !c.Leases.Arbiter.Works() || !slices.ContainsFunc(c.service(d.Name).Candidates, holds))
 	}
 	if len(c.voters.Problems()) == 0 && !slices.ContainsFunc(c.Config().Duties, doubts) {

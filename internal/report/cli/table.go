@@ -115,7 +115,7 @@ var table = []group{
 		}, {
 			word: "rebuild", args: "NAME", takes: "json", like: "reinit resync", run: orderDatabase,
 			summary: "replace the data of this host by a copy of the primary",
-			detail:  "The old data are kept aside, except with program:.",
+			detail:  "The old data are kept aside, except with redis: and program:. Rebuild working replicas one at a time: writes can pause when the last one stops.",
 			example: "rebuild db",
 		}, {
 			word: "accept-loss", args: "NAME", takes: "json", run: orderDatabase,
