@@ -212,7 +212,7 @@ var (
 	applyFails = problem.DefineFault[applyError](problem.FaultRow{
 		Code: "mysql-cannot-apply", Title: "a replica cannot apply a transaction of the primary",
 		Reason: "it cannot apply what it has received (error {number} after {position}, SHOW REPLICA STATUS there has more)",
-		Remedy: "If that error is about a lock or a disk, remove its cause. Otherwise its data differ from the primary's, as after a write on this host, " +
+		Remedy: "If that error is about a lock, a disk or a setting, remove its cause. Otherwise its data may differ from the primary's, as after a write on this host, " +
 			"or one on the primary with sql_log_bin = 0; to copy the data again, {advice}",
 	})
 	// The placeholder cannot log in and has no privilege, so it admits no replica. Unlike
