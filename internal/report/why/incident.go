@@ -174,6 +174,9 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	}
 	if o.reasons[0].Code == Unheard {
 		in.Again = append(in.Again, "The outage is counted from the last heartbeat. If the network was slow or lossy before that, clients failed earlier")
+		if s.service.IsExclusive() {
+			in.Again = append(in.Again, "Clients that still reached the silent host were served until its lease ended, some seconds later")
+		}
 	}
 	if in.isStranded = s.isStranded(o, delays); in.isStranded {
 		s.addHindrances(in, o)
