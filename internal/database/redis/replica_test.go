@@ -59,3 +59,31 @@ func TestCopyGoesOnAfterAnAttempt(t *testing.T) {
 		ok(t, askedOnce())
 	})
 }
+
+// To lose its history, the replica is a primary for a moment. A write that it confirmed then would be lost.
+func TestCopyLetsNoClientWrite(t *testing.T) {
+	both(t, func(t *testing.T) {
+		all := newRedis(t, 2)
+		primary, replica := all[0], all[1]
+		primary.choose()
+		replica.follow(primary)
+		replica.send(configSet("min-replicas-to-write", "0"))
+		client, err := connect(t.Context(), settings{port: replica.portNumber(), password: replica.password}, replica.Self)
+		ok(t, err)
+		defer client.close()
+		copied := make(chan error, 1)
+		from := primary.asSource()
+		from.IsRebuild = true
+		go func() {
+			_, err := replica.Copy(t.Context(), from)
+			copied <- err
+		}()
+		for len(copied) == 0 {
+			if replies, err := client.query(command{"SET", "stray", "1"}); err != nil || firstRefusal(replies) == nil {
+				t.Errorf("a write to the replica was not refused: %v, %v", replies, err)
+				break
+			}
+		}
+		ok(t, <-copied)
+	})
+}
