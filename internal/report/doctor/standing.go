@@ -55,7 +55,7 @@ func (x *search) judgeSubjects() {
 		sight.Hosts = append(sight.Hosts, h.Host)
 		sight.Untold[h.Address] = h.Untold != nil || h.Own && x.JustStarted // it has not found its problems again yet
 	}
-	sight.ResolverOf = map[netip.Addr][]string{}
+	sight.ResolverOf, sight.Silent = map[netip.Addr][]string{}, x.lastHeartbeats()
 	for _, h := range x.telling() {
 		sight.Local = append(sight.Local, h.subjects()...)
 		sight.ResolverOf[h.Address] = h.Facts.ResolverOf
@@ -76,6 +76,18 @@ func (x *search) judgeSubjects() {
 	x.dateSubjects()
 }
 
+// lastHeartbeats returns those of the hosts that have just fallen silent. They date an outage that no host
+// records yet: if no standby can take over, that happens only when gossip finds the active host dead.
+func (x *search) lastHeartbeats() map[netip.Addr]time.Time {
+	all := map[netip.Addr]time.Time{}
+	for _, h := range x.Hosts {
+		if h.Watched && h.Contact == roster.Silent {
+			all[h.Address] = h.Heard
+		}
+	}
+	return all
+}
+
 // dateSubjects takes from the hosts that watch a subject since when it has its state.
 func (x *search) dateSubjects() {
 	dated := map[availability.Subject]bool{}
@@ -87,30 +99,12 @@ func (x *search) dateSubjects() {
 			}
 		}
 	}
-	x.dateSilences()
 	x.hedges = hedges{relapsed: x.relapses(), mayBeOlder: map[availability.Subject]bool{}}
 	x.extendAcrossHosts()
 	x.shortenOutages()
 	x.hedgeSequels()
 	x.hedgeUndated(dated)
 	x.hedgeLateNews()
-}
-
-// dateSilences dates the outages that no host records yet from the last heartbeat of the active host. If no standby
-// can take over, they are recorded only when gossip finds that host dead.
-func (x *search) dateSilences() {
-	for _, service := range x.Services {
-		s := x.standings[availability.OfService(service.Name)]
-		if !s.Vacant || s.State != availability.Down || !s.Since.IsZero() || !service.HasDuty() {
-			continue
-		}
-		for _, c := range service.Select(service.IsLastActive) {
-			if h := x.hosts[c.Address]; h != nil && h.Watched && c.Contact == roster.Silent && c.Healthy {
-				s.Since, s.Unnoticed = h.Heard, x.Now.Sub(h.Heard)
-				x.standings[s.Subject] = s
-			}
-		}
-	}
 }
 
 // datedBy returns a standing with the beginning of a period.
