@@ -113,7 +113,7 @@ func (d *dutyStep) hookEnded(ev HookEnded) {
 
 // forgive forgets earlier failures, and lets the next attempt begin now, with its whole time.
 func (d *dutyStep) forgive() {
-	d.Failures, d.Failed, d.circling, d.Deaths = 0, false, circling{}, [maxDeaths]time.Time{}
+	d.Failures, d.Failed, d.circling, d.Deaths = 0, false, circling{}, [MaxDeaths]time.Time{}
 	if !d.RetryAt.IsZero() {
 		d.RetryAt = d.now
 	}

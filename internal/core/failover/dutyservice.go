@@ -9,9 +9,9 @@ import (
 // This file has the rules of [DutyRule.Service]: the hooks start and stop a service that binds the
 // VIPs. So the VIPs come before on-activate, and stay until on-inactivate has ended.
 
-// maxDeaths is how often a service may die within settledAfter until another node gets the duty.
+// MaxDeaths is how often a service may die within settledAfter until another node gets the duty.
 // Its start can succeed each time, and still not help.
-const maxDeaths = 3
+const MaxDeaths = 3
 
 // deferHook replaces the on-activate that has just been planned by HoldVIPs. held runs it.
 func (d *dutyStep) deferHook() {
@@ -55,7 +55,7 @@ func (d *dutyStep) givesUp(detail string) bool {
 	next, exists := d.successor(good)
 	_, differs := d.otherRule() // then no node would take over
 	_, mixed := d.otherForm()
-	if !exists || differs || mixed || d.now.Sub(d.Deaths[maxDeaths-1]) >= settledAfter {
+	if !exists || differs || mixed || d.now.Sub(d.Deaths[MaxDeaths-1]) >= settledAfter {
 		return false
 	}
 	d.Failed, d.FailedAt, d.Refused = true, d.now, false

@@ -167,7 +167,7 @@ type tenure struct {
 	Since  time.Time // zero: in an earlier run
 	Leased bool      // it had a lease since then
 	// Deaths is when verify has failed last, the latest time first.
-	Deaths [maxDeaths]time.Time
+	Deaths [MaxDeaths]time.Time
 	// Rival reports that another node was active, too, when this one last looked.
 	Rival bool
 	// Better is a candidate that may preempt this node, healthy since BetterSince. It has to be so for BetterFor.

@@ -251,7 +251,7 @@ func (p *present) doubt(c roster.Candidate) string {
 	case c.HookFailed() && failure != nil && failure.isFailure():
 		return with("taking over failed there at "+p.clock(failure.Time), failure.Entry.Cause.Detail)
 	case c.HookFailed():
-		return "it has failed there"
+		return "its last attempt to serve has failed"
 	case n.Database != nil && n.Database.Unready != "":
 		return "a takeover would probably fail: " + n.Database.Unready
 	case c.Readiness == roster.Ready:

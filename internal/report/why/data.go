@@ -104,9 +104,9 @@ func (p *present) sayCommits(n *Node) {
 	case d.ReliesOnOutsiders():
 		p.say("Replicas that no takeover asks confirm commits, in place of %s.", standbys)
 	case confirming == 0:
-		p.say("NO COMMIT IS CONFIRMED without %d of %s: none of them confirms now.", d.Acks, group)
+		p.say("NO COMMIT IS CONFIRMED: each waits for %s.", standbys)
 	case confirming < d.Acks:
-		p.say("NO COMMIT IS CONFIRMED without %d of %s: only %d of them confirm now.", d.Acks, group, confirming)
+		p.say("NO COMMIT IS CONFIRMED: each waits for %s, and only %d of them can confirm now.", standbys, confirming)
 	case d.Needed && !paused:
 		p.say("Commits are synchronous with %s. No replica has everything yet, so %s is needed for a moment.", standbys, n.Label())
 	case !p.service.Quorum.HasSpare() || paused:

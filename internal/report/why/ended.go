@@ -67,14 +67,14 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 	if p.Alias == "" {
 		return ""
 	}
-	isOwn := func(e *Event) bool { return slices.Contains(p.hosts, e.Node) }
-	isOfThatRun := func(e *Event) bool { return e.run.has(p.to) || e.run.back.After(p.to) } // the first check of a daemon has no entry if it passes
 	before := during(t.events[p.Alias], span{to: p.to})
-	if e := last(before, func(e *Event) bool { return isHealth(e) && isOwn(e) && isOfThatRun(e) }); e != nil && e.is(journal.Unhealthy) {
-		then := last(before, func(l *Event) bool { return l.Node == e.Node && l.is(journal.Unhealthy, journal.StillUnhealthy) })
-		return with("It was no longer seen at "+at+", but the health check on "+e.Name+" failed then", then.Entry.Error)
+	for _, host := range p.hosts {
+		if failedCheckIn(before, host, p.to) != nil {
+			then := last(before, func(e *Event) bool { return e.Node == host && e.is(journal.Unhealthy, journal.StillUnhealthy) })
+			return with("It was no longer seen at "+at+", but the health check on "+then.Name+" failed then", then.Entry.Error)
+		}
 	}
-	justBefore := selected(during(before, around), isOwn)
+	justBefore := selected(during(before, around), func(e *Event) bool { return slices.Contains(p.hosts, e.Node) })
 	if e := last(justBefore, func(e *Event) bool { return e.is(journal.Inactive) }); e != nil {
 		return "It was no longer seen at " + at + ", but " + e.Name + " had just released the service"
 	}

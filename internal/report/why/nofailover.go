@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/cause"
+	"murakumo/internal/core/failover"
 	"murakumo/internal/report/journal"
 )
 
@@ -24,6 +25,9 @@ var (
 // isStranded reports whether no failover ended an outage in the usual time: it lasts, a failed
 // host has recovered, or the next host could not serve at first. Only then do the other hosts matter.
 func (s *story) isStranded(o *outage, delays []Reason) bool {
+	if s.endsInCrashLoop(o) {
+		return true
+	}
 	wantsFailover := slices.ContainsFunc(during(s.timeline.events[s.alias], o.span), (*Event).isFailure)
 	if o.reasons[0].Code == Unserved && !wantsFailover { // the host passed its check, so no other one was to take over
 		return false
@@ -36,6 +40,14 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 	return absence != "" || order != "" && !lasted.lasts() || slices.ContainsFunc(delays, func(r Reason) bool {
 		return r.Code == waitOrder || r.Code == waitHealth || r.Code == Code(cause.WaitObstacle.Code)
 	})
+}
+
+// endsInCrashLoop reports whether the last host of an outage had so many deaths of units that any ready standby would have got the service.
+func (s *story) endsInCrashLoop(o *outage) bool {
+	host := o.reasons[len(o.reasons)-1].Node
+	isDeath := func(e *Event) bool { return e.Node == host && isOneOf(e.Entry.Cause, cause.UnitDied, cause.UnitDies) }
+	wasReplaced := o.next != nil && o.next.node != host
+	return !wasReplaced && len(selected(during(s.timeline.events[s.alias], o.span), isDeath)) >= failover.MaxDeaths
 }
 
 // middle returns the moment at which the hosts are judged. At both ends of an outage, they change.
@@ -190,7 +202,12 @@ func isHealth(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) }
 
 // failedCheckOn returns the failure of the check that lasted on a host at a time, or nil.
 func (s *story) failedCheckOn(host netip.Addr, at time.Time) *Event {
-	ofDaemon := selected(during(s.events, span{to: at}), func(e *Event) bool { // the first result of the next one has no entry if it passes
+	return failedCheckIn(s.events, host, at)
+}
+
+// failedCheckIn is [story.failedCheckOn] for the events of a service.
+func failedCheckIn(events []*Event, host netip.Addr, at time.Time) *Event {
+	ofDaemon := selected(during(events, span{to: at}), func(e *Event) bool { // the first result of the next one has no entry if it passes
 		return e.Node == host && (isHealth(e) || e.is(journal.StillUnhealthy)) && (e.run.has(at) || e.run.back.After(at))
 	})
 	switch e := last(ofDaemon, isHealth); {

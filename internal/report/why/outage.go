@@ -181,8 +181,8 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	o.atMost = o.atMost || slices.ContainsFunc(s.tenures, mayHaveEndedIt)
 	wasServed := before.end.isSampled && before.to.After(before.from) // a check has passed while that host served
 	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < time.Second && all[n].goesOnWith(o, s.now) {
+		o.atMost = o.atMost || all[n].atMost || o.from.After(all[n].to) // clients may have been served in between
 		o.from, o.reasons = all[n].from, append(all[n].reasons, o.reasons...)
-		o.atMost = o.atMost || all[n].atMost
 		all = all[:n]
 	}
 	return append(all, o)

@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
 
@@ -23,10 +24,19 @@ const keptAtMost = restartKeeps + 2*time.Second
 // isOfDaemon reports whether a reason says only that a daemon no longer worked.
 func (r Reason) isOfDaemon() bool { return r.Code == Crashed || r.Code == Stalled || r.Code == Silence }
 
-// mayBeShorter reports whether clients may have been served at either end of an outage. A host without a
-// daemon keeps the virtual IP of an exclusive service until its lease ends, and no host asks for it meanwhile.
+// mayBeShorter reports whether clients may have been served in the time that counts of an outage: some of it rests
+// on a silence or on earlier tests, and not on a failure that a host has seen.
 func (s *story) mayBeShorter(o *outage) bool {
-	return o.atMost || s.service.IsExclusive() && o.reasons[0].isOfDaemon() && len(o.unseen) == 0
+	isPresumed := func(r Reason) bool {
+		switch {
+		case slices.ContainsFunc(o.unseen, func(part *lapse) bool { return part.from.Equal(r.Time) }): // that part does not count
+			return false
+		case r.isOfDaemon(), r.Code == Unheard: // its host keeps the virtual IP until its lease ends, and no host asks for it meanwhile
+			return s.service.IsExclusive()
+		}
+		return r.problem == string(problem.StillUnreached.Code) || r.problem == string(problem.TestedListenerDown.Code)
+	}
+	return o.atMost || slices.ContainsFunc(o.reasons, isPresumed)
 }
 
 // isUnwatchedBeside reports whether a host with a journal had the service just before or after an outage, and nobody saw what its clients got.

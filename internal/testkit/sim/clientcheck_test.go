@@ -411,7 +411,7 @@ func TestOutageWithoutTesters(t *testing.T) {
 		c.World.SetWays(nil)
 		c.Within(recovered, "up", hasState(t, c.Hosts[0], availability.Up))
 		time.Sleep(time.Second)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, at least", "was degraded for", "may still be down")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, about", "was degraded for", "may still be down")
 		return c.Hosts[0]
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -78,5 +79,24 @@ func TestStandbyMissesVotersBriefly(t *testing.T) {
 		time.Sleep(time.Minute)
 		wantWords(t, historySince(t, standby, began), "no outage", "Uptime: 100 %")
 		return c.Hosts[0]
+	})
+}
+
+// TestOnlySoundHostIsDrained: the units start on the others, and die. The outage names the drain, also after a repair.
+func TestOnlySoundHostIsDrained(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		sound, last := c.Hosts[0], c.Hosts[2]
+		order(t, sound, control.Order{Action: "drain"})
+		time.Sleep(10 * time.Second)
+		began := time.Now()
+		for time.Since(began) < 20*time.Second {
+			killRunningServers(c)
+			time.Sleep(130 * time.Millisecond)
+		}
+		becomesUp(t, c, 4*time.Second)
+		time.Sleep(2 * time.Second)
+		wantWords(t, historySince(t, last, began), "1 outage", "no failover to server-01", "it was drained")
+		order(t, sound, control.Order{Action: "undrain"})
+		return last
 	})
 }
