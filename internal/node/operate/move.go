@@ -22,14 +22,19 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	if err := c.refusePaused(o.Alias); err != nil {
 		return nil, err
 	}
-	found := c.recheck(ctx, o.Alias)
+	found, unfit := c.recheck(ctx, o.Alias), c.unfitFinder(ctx)(o.Alias)
 	s := c.service(o.Alias)
+	if next, exists := unfit.standby(s); exists && o.To == "" && len(unfit) > 0 {
+		o.To = next.Address.String()
+	}
 	from, target, err := c.moveEnds(ctx, s, o.To, found, o.Force)
 	switch {
 	case err != nil:
 		return nil, err
 	case target == from.Address:
 		return []control.Step{{Alias: o.Alias, Text: "is active on " + from.Label() + " already"}}, nil
+	case unfit[target] != "" && !o.Force:
+		return nil, refuseUnfit(o.Alias, c.label(target), unfit[target])
 	}
 	if err := c.refuseWithoutQuorum(ctx, s, from); err != nil {
 		return nil, err

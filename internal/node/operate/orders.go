@@ -210,6 +210,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	h := state.Hold{Kind: cause.DrainOrder, Until: endAfter(o.Seconds), Why: "drained by " + user + details}
 	var steps []control.Step
 	moving := map[int]string{} // the steps that have to be confirmed
+	findUnfit := c.unfitFinder(ctx)
 	for _, name := range names {
 		if err := c.refusePaused(name); err != nil {
 			return nil, err
@@ -218,13 +219,14 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			steps = append(steps, control.Step{Alias: name, Text: fmt.Sprintf(format, args...)})
 		}
 		var found comparisons
+		var unfit unfitHosts
 		if me, _ := c.service(name).Candidate(c.View().Self()); me.HasDuty() {
-			found = c.recheck(ctx, name)
+			found, unfit = c.recheck(ctx, name), findUnfit(name)
 		}
 		s := c.service(name)
 		me, _ := s.Candidate(c.View().Self())
 		served := slices.ContainsFunc(s.Candidates, func(n roster.Candidate) bool { return !n.Own && isActive(n) })
-		next, hasNext := s.Standby()
+		next, hasNext := unfit.standby(s)
 		switch single := me.Form == roster.Single; {
 		case !single && !served && (!hasNext || next.Own):
 			say("stays as it is: no other host serves it")
@@ -242,8 +244,10 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			if failing := c.failing(name, found); failing != "" {
 				say("%s. Correct that, or run: mrkmctl move %s HOST --force", failing, shell.Word(name))
 			}
+		case unfit[next.Address] != "" && o.Alias != "": // a host can always be drained as a whole
+			return nil, refuseUnfit(name, next.Label(), unfit[next.Address])
 		case o.DryRun:
-			to, waits := c.preview(ctx, s, me.Address, next.Address, false)
+			to, waits := c.preview(ctx, s, me.Address, next.Address, len(unfit) > 0)
 			say("moves to %s%s", c.label(to), waits)
 		default:
 			moving[len(steps)] = name
@@ -259,13 +263,13 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		}
 	}
 	for _, name := range moving {
-		s, self := c.service(name), c.View().Self()
-		next, _ := s.Standby()
-		to, err := c.prepare(ctx, s, self, next.Address, false, prepareTime)
+		s, self, unfit := c.service(name), c.View().Self(), findUnfit(name)
+		planned, _ := unfit.standby(s)
+		to, err := c.prepare(ctx, s, self, planned.Address, len(unfit) > 0, prepareTime)
 		if err != nil {
 			return nil, fmt.Errorf("nothing was drained: %w", err)
 		}
-		if to != next.Address { // a later replica would go first
+		if next, _ := s.Standby(); to != next.Address { // a later replica or an unfit host would go first
 			others := bystanders(s, self, to)
 			defer c.endMove(ctx, s, to, others)
 			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over

@@ -69,7 +69,7 @@ var table = []group{
 		{
 			word: string(control.Move), args: "NAME [HOST]", takes: "json dry-run for reason force", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
 			summary: "move a service to another host",
-			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica, and --force accepts a HOST that would fail clients.",
+			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica. --force accepts a HOST that would fail clients.",
 			example: "move web web-2",
 		}, {
 			word: string(control.Restart), args: "NAME", takes: "json dry-run", run: giveOrder,

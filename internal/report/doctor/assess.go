@@ -180,6 +180,8 @@ type effect struct {
 	harms availability.Subject // whose clients notice it; zero: nobody's
 	// keepsTurn reports that only reports have this doubt, and failovers ignore it.
 	keepsTurn bool
+	// failsTests reports that the client check of the alias would fail at that host.
+	failsTests bool
 	endsVote  bool // see [problem.Row.EndsVote]
 }
 

@@ -128,7 +128,7 @@ func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 		f := x.found[len(x.found)-1]
 		f.isTested = slices.Contains(l.TestedBy, s.Name)
 		if f.isTested && c.Role == roster.Standby {
-			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: h.Address, alias: s.Name, keepsTurn: true})
+			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: h.Address, alias: s.Name, keepsTurn: true, failsTests: true})
 		}
 	}
 }

@@ -126,10 +126,30 @@ func (x *search) standbysWithoutBackend() {
 				return at.IsLoopback() || at == f.Host || slices.Contains(c.OwnAddresses, at) || slices.Contains(c.Addresses, at)
 			}
 			if c.Role == roster.Standby && len(backends) > 0 && !slices.ContainsFunc(backends, isLocal) {
-				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
+				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true, failsTests: true})
 			}
 		}
 	}
+}
+
+// Unfit returns the standbys of a service that is up at which its client check would fail, each with the text of its problem.
+func (a Assessment) Unfit(alias string) map[netip.Addr]string {
+	s, _ := a.Service(alias)
+	if s.State != availability.Up {
+		return nil
+	}
+	all := map[netip.Addr]string{}
+	for _, f := range slices.Concat(a.findings, a.quiet) {
+		for _, e := range f.effects {
+			if !e.failsTests || e.alias != alias {
+				continue
+			}
+			if c, _ := s.Candidate(e.host); !c.Reserved {
+				all[e.host] = cmp.Or(all[e.host], f.Text)
+			}
+		}
+	}
+	return all
 }
 
 // usesResolver reports whether the clients of a service use our DNS server. Any of its hosts can tell

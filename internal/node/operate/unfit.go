@@ -1,0 +1,52 @@
+package operate
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
+	"murakumo/internal/report/control"
+	"murakumo/internal/report/doctor"
+)
+
+// This file keeps planned moves of a working service away from standbys whose tested listener would serve nobody.
+// The table does not show that, so a failover does not look at it.
+
+// unfitHosts are such standbys of one service, each with its problem.
+type unfitHosts map[netip.Addr]string
+
+// unfitFinder returns a function that finds those of a service. It asks the other hosts at most once.
+func (c *Commands) unfitFinder(ctx context.Context) func(alias string) unfitHosts {
+	assess := sync.OnceValue(func() doctor.Assessment { return c.Assess(ctx) })
+	return func(alias string) unfitHosts {
+		if d := c.Config().Duty(alias); d != nil && d.ClientCheck == nil {
+			return nil
+		}
+		return assess().Unfit(alias)
+	}
+}
+
+// standby is like [roster.Service.Standby], but returns an unfit host only if no other one is ready.
+func (unfit unfitHosts) standby(s roster.Service) (roster.Candidate, bool) {
+	rest := s
+	rest.Candidates = slices.Clone(s.Candidates)
+	for i, n := range rest.Candidates {
+		if unfit[n.Address] != "" {
+			rest.Candidates[i].Readiness = roster.Unable
+		}
+	}
+	if next, found := rest.Standby(); found {
+		return next, true
+	}
+	return s.Standby()
+}
+
+// refuseUnfit returns the error for a move to an unfit host.
+func refuseUnfit(alias, host, problem string) error {
+	return control.Errorf(control.Conflict, "%s would fail clients of %s, so nothing was changed: %s. "+
+		"Correct that, and run this command again. To move all the same: mrkmctl move %s %s --force",
+		host, alias, problem, shell.Word(alias), shell.Word(host))
+}
