@@ -46,10 +46,11 @@ func TestServerEndings(t *testing.T) {
 				primary := cluster.awaitWhole(t)
 				primary.shell(t, "cd /; UNIT="+cluster.unit+"; MAIN=$(systemctl show --value -p MainPID $UNIT); "+e.script)
 				cause := name + " " + strings.Replace(e.cause, "HOST", primary.Name, 1)
+				// Only causes end with a full stop. A crash before the first poll of a new primary is a second cause of one outage.
 				var past []byte
 				primary.wait(t, "the history has: "+cause, func() string {
 					past, _ = cluster.hosts[0].Command("mrkmctl", "why", "db", "--since", "1h").CombinedOutput() // after an error, it lacks the cause
-					return contains(string(past), "Cause: "+cause)
+					return contains(string(past), cause+".\n")
 				})
 				t.Logf("%s", past[strings.LastIndex(string(past), "\n\n")+1:])
 			}
