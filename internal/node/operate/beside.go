@@ -122,7 +122,7 @@ func (c *Commands) moveAway(ctx context.Context, alias, why string, targets chec
 func (c *Commands) moveForCheck(ctx context.Context, alias, why string, to netip.Addr, force bool) error {
 	c.Log.Warn("database: the check beside the primary fails; moving the primary", "alias", alias, "peer", to, "error", why, "problem", dbreport.PrimaryCheck.Code)
 	order := control.Order{Action: control.Move, Alias: alias, To: to.String(), Seconds: besideAgain.Seconds(), Force: force}
-	steps, err := c.move(ctx, order, "the check of "+alias, time.Now())
+	steps, err := c.move(ctx, order, "the check of "+alias, time.Now(), nil)
 	if err != nil {
 		return err
 	}

@@ -17,14 +17,14 @@ import (
 	"murakumo/internal/report/control"
 )
 
-// move moves a duty to another node. All others are held back meanwhile.
-func (c *Commands) move(ctx context.Context, o control.Order, user string, begin time.Time) ([]control.Step, error) {
+// move moves a duty to another node. All others are held back meanwhile. It avoids the unfit hosts.
+func (c *Commands) move(ctx context.Context, o control.Order, user string, begin time.Time, unfit unfitHosts) ([]control.Step, error) {
 	if err := c.refusePaused(o.Alias); err != nil {
 		return nil, err
 	}
-	found, unfit := c.recheck(ctx, o.Alias), c.unfitFinder(ctx)(o.Alias)
+	found := c.recheck(ctx, o.Alias)
 	s := c.service(o.Alias)
-	if next, exists := unfit.standby(s); exists && o.To == "" && len(unfit) > 0 {
+	if next, skips := unfit.standby(s); skips && o.To == "" {
 		o.To = next.Address.String()
 	}
 	from, target, err := c.moveEnds(ctx, s, o.To, found, o.Force)
@@ -47,6 +47,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	if fails := found[target].Fails; fails != "" {
 		warnings = append(warnings, control.Step{Alias: o.Alias, Text: c.label(target) + " FAILS CLIENTS as the primary: " + fails})
 	}
+	warnings = append(warnings, unfit.warning(o.Alias, target)...)
 	if o.DryRun && warnings != nil { // a preview knows only hosts that are ready
 		return append([]control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s", from.Label(), c.label(target))}}, warnings...), nil
 	} else if o.DryRun {
@@ -57,7 +58,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		return nil, control.Errorf(control.Conflict, "%s would not come back as a replica, so nothing was moved: %s", from.Label(), loss)
 	}
 	limit := cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime)
-	if warnings != nil { // the primary yields only to a host that is ready
+	if found[target].Fails != "" { // the primary yields only to a host that is ready
 		c.waive(ctx, target, waiveArgs{Alias: o.Alias, Seconds: (limit + moveTime).Seconds(), User: user})
 		defer c.waive(context.WithoutCancel(ctx), target, waiveArgs{Alias: o.Alias})
 		c.awaitReady(ctx, o.Alias, target, callTimeout)

@@ -180,7 +180,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		}
 		return []control.Step{{Alias: o.Alias, Text: "this host may become active again"}}, nil
 	case control.Move:
-		return c.move(ctx, o, user, time.Now())
+		return c.move(ctx, o, user, time.Now(), c.unfitFinder(ctx)(o.Alias))
 	case control.Restart:
 		return c.restart(ctx, o, user)
 	case control.Pause:
@@ -226,7 +226,8 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		s := c.service(name)
 		me, _ := s.Candidate(c.View().Self())
 		served := slices.ContainsFunc(s.Candidates, func(n roster.Candidate) bool { return !n.Own && isActive(n) })
-		next, hasNext := unfit.standby(s)
+		next, skips := unfit.standby(s)
+		hasNext := next.Address.IsValid()
 		switch single := me.Form == roster.Single; {
 		case !single && !served && (!hasNext || next.Own):
 			say("stays as it is: no other host serves it")
@@ -247,11 +248,13 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 		case unfit[next.Address] != "" && o.Alias != "": // a host can always be drained as a whole
 			return nil, refuseUnfit(name, next.Label(), unfit[next.Address])
 		case o.DryRun:
-			to, waits := c.preview(ctx, s, me.Address, next.Address, len(unfit) > 0)
+			to, waits := c.preview(ctx, s, me.Address, next.Address, skips)
 			say("moves to %s%s", c.label(to), waits)
+			steps = append(steps, unfit.warning(name, to)...)
 		default:
 			moving[len(steps)] = name
 			say("moves to %s", next.Label())
+			steps = append(steps, unfit.warning(name, next.Address)...)
 		}
 	}
 	if o.DryRun {
@@ -264,13 +267,16 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	}
 	for _, name := range moving {
 		s, self, unfit := c.service(name), c.View().Self(), findUnfit(name)
-		planned, _ := unfit.standby(s)
-		to, err := c.prepare(ctx, s, self, planned.Address, len(unfit) > 0, prepareTime)
+		next, skips := unfit.standby(s)
+		to, err := c.prepare(ctx, s, self, next.Address, skips, prepareTime)
 		if err != nil {
 			return nil, fmt.Errorf("nothing was drained: %w", err)
 		}
-		if next, _ := s.Standby(); to != next.Address { // a later replica or an unfit host would go first
+		if skips || to != next.Address { // an unfit host or a later replica would go first
 			others := bystanders(s, self, to)
+			if skips { // the fit ones stay free, in case that takeover fails
+				others = slices.DeleteFunc(others, func(h roster.Host) bool { return unfit[h.Address] == "" })
+			}
 			defer c.endMove(ctx, s, to, others)
 			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}

@@ -60,7 +60,7 @@ func (c *Commands) restart(ctx context.Context, o control.Order, user string) (s
 		case isPrimary:
 			control.Tell(ctx, control.Step{Alias: o.Alias, Text: "moves the primary from " + m.Name})
 			var move []control.Step
-			move, err = c.move(ctx, control.Order{Alias: o.Alias}, user, begin)
+			move, err = c.move(ctx, control.Order{Alias: o.Alias}, user, begin, nil)
 			if steps, moved = append(steps, move...), true; slices.ContainsFunc(move, func(s control.Step) bool { return s.Failed }) {
 				return steps, nil
 			}

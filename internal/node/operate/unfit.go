@@ -29,24 +29,33 @@ func (c *Commands) unfitFinder(ctx context.Context) func(alias string) unfitHost
 	}
 }
 
-// standby is like [roster.Service.Standby], but returns an unfit host only if no other one is ready.
-func (unfit unfitHosts) standby(s roster.Service) (roster.Candidate, bool) {
-	rest := s
-	rest.Candidates = slices.Clone(s.Candidates)
-	for i, n := range rest.Candidates {
+// standby is like [roster.Service.Standby], but returns an unfit host only if no other one is ready. Without
+// any, next has no address. skips reports that an unfit host would go first in a failover.
+func (unfit unfitHosts) standby(s roster.Service) (next roster.Candidate, skips bool) {
+	first, _ := s.Standby()
+	s.Candidates = slices.Clone(s.Candidates)
+	for i, n := range s.Candidates {
 		if unfit[n.Address] != "" {
-			rest.Candidates[i].Readiness = roster.Unable
+			s.Candidates[i].Readiness = roster.Unable
 		}
 	}
-	if next, found := rest.Standby(); found {
-		return next, true
+	if fit, found := s.Standby(); found {
+		return fit, fit.Address != first.Address
 	}
-	return s.Standby()
+	return first, false
+}
+
+// warning returns a step for a move that leads to an unfit host all the same.
+func (unfit unfitHosts) warning(alias string, target netip.Addr) []control.Step {
+	if unfit[target] == "" {
+		return nil
+	}
+	return []control.Step{{Alias: alias, Text: "CLIENTS MAY FAIL there: " + unfit[target]}}
 }
 
 // refuseUnfit returns the error for a move to an unfit host.
 func refuseUnfit(alias, host, problem string) error {
-	return control.Errorf(control.Conflict, "%s would fail clients of %s, so nothing was changed: %s. "+
+	return control.Errorf(control.Conflict, "%s would probably fail clients of %s, so nothing was changed: %s. "+
 		"Correct that, and run this command again. To move all the same: mrkmctl move %s %s --force",
 		host, alias, problem, shell.Word(alias), shell.Word(host))
 }

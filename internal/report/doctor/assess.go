@@ -182,7 +182,7 @@ type effect struct {
 	keepsTurn bool
 	// failsTests reports that the client check of the alias would fail at that host.
 	failsTests bool
-	endsVote  bool // see [problem.Row.EndsVote]
+	endsVote   bool // see [problem.Row.EndsVote]
 }
 
 func (x *search) add(all ...problem.Problem) {

@@ -79,7 +79,7 @@ func (t *timeline) untold(troubles []*trouble) []*trouble {
 	return selected(t.joinTroubles(asked, flapping), func(p *trouble) bool { return !p.told })
 }
 
-// isPassing reports whether only one look has found a trouble. It can explain an outage, and is no incident by itself.
+// isPassing reports whether a trouble that is noted at once was over within two looks. It can explain an outage, and is no incident by itself.
 func (p *trouble) isPassing() bool { return p.NotedAtOnce && p.to.Before(p.from.Add(2*lookInterval)) }
 
 // joinTroubles makes one of the troubles that are the same fault, and return within a pause.
