@@ -105,6 +105,18 @@ func explainFailedStart(log []byte) string {
 	return quoteErrors(log)
 }
 
+// startLine matches any line of the startup threads, with its level and its text.
+var startLine = regexp.MustCompile(`(?m)^[\d:.TZ+ -]+ [01] \[(\w+)\] (?:\[\S+\] )*(.*?)\.?$`)
+
+// lastWarning returns the last line of a start if that is a warning, or "". MariaDB gives up after some, without an error.
+func lastWarning(log []byte) string {
+	lines := startLine.FindAllSubmatch(beforeClients(log), -1)
+	if len(lines) == 0 || string(lines[len(lines)-1][1]) != "Warning" {
+		return ""
+	}
+	return string(lines[len(lines)-1][2])
+}
+
 // needsEarlierLog reports whether the data came back without their binary log. MariaDB then advises
 // a switch that guesses what was committed. Another host knows it, so the remedy here is a copy.
 func needsEarlierLog(log []byte) bool {
@@ -123,6 +135,9 @@ func innoDBError(log []byte) string {
 // diagnoseFailedStart returns the fault of a server that does not start, and a second fault if it
 // lacks files.
 func (p *process) diagnoseFailedStart(failed service.FailedStart) problem.Faults {
+	if warning := lastWarning(failed.Log); warning != "" && explainFailedStart(failed.Log) == "" {
+		failed.Reason = "its last line is a warning: " + warning + "; " + failed.Reason
+	}
 	all := doesNotStart.With(startFailure{Product: p.install.productName(), Error: failed.Reason, Logs: failed.Sources})
 	data := dataRebuild{Directory: p.opts.DataDir, Advice: p.opts.RebuildAdvice()}
 	switch {

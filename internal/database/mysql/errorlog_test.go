@@ -146,3 +146,19 @@ func TestFirstAndLastError(t *testing.T) {
 		}
 	}
 }
+
+func TestStartEndsWithWarning(t *testing.T) {
+	const at = "2026-01-02  3:04:05 "
+	const warning = at + "0 [Warning] Failed to normalize the argument for --secure-file-priv.\n"
+	s := New(Options{Alias: "db", Self: netip.MustParseAddr("10.0.0.1")})
+	for log, isQuoted := range map[string]bool{
+		warning + "mariadb.service: Failed with result 'exit-code'.\n": true,
+		warning + at + "0 [Note] InnoDB: Using liburing\n":             false,
+		at + "0 [ERROR] unknown variable 'x=1'\n" + warning:            false,
+		at + "0 [Note] mariadbd: ready for connections.\n" + warning:   false,
+	} {
+		if got := s.failedStart(log).String(); strings.Contains(got, "--secure-file-priv") != isQuoted {
+			t.Errorf("got %q, from %s", got, log)
+		}
+	}
+}
