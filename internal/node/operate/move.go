@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -236,7 +237,7 @@ func (c *Commands) moveEnds(
 	case found.onlyFails(next):
 		return from, target, refuseFailing(s.Name, next, found[target].Fails)
 	case next.Readiness != roster.Ready, found[target].Fails != "":
-		return refuse("%s cannot take over %s now, so this would cause an outage: %s", next.Label(), s.Name, c.hindrance(ctx, s.Name, next))
+		return refuse("%s cannot take over %s now, so nothing was moved: %s", next.Label(), s.Name, c.hindrance(ctx, s.Name, next))
 	}
 	return from, target, nil
 }
@@ -269,13 +270,13 @@ func versionOf(v *catalog.View, host catalog.Owner) uint64 {
 	return 0
 }
 
-// hindrance returns why a host is not ready to take over an alias.
+// hindrance returns why a host is not ready to take over an alias, and what to do.
 func (c *Commands) hindrance(ctx context.Context, alias string, host roster.Candidate) string {
 	if host.Reserved {
 		return "it never takes over by itself. To make it the primary all the same, run there: mrkmctl promote " + string(shell.Word(alias))
 	}
 	if f, found := c.Assess(ctx).Hindrance(alias, host.Address); found {
-		return f.Text
+		return strings.TrimSuffix(f.Text+". "+f.Remedy, ". ")
 	}
 	return "mrkmctl why " + string(shell.Word(alias)) + " tells the reason"
 }

@@ -226,6 +226,9 @@ func (s *story) outcome() (text string) {
 		if next, found := service.Next(); found && next.Readiness == roster.Doubtful {
 			text += fmt.Sprintf("> %s would only try to take over %s\n", next.Name, service.Name)
 		}
+		for _, c := range service.Select(func(c roster.Candidate) bool { return a.Unfit(service.Name)[c.Address] != "" }) {
+			text += fmt.Sprintf("> planned moves of %s avoid %s\n", service.Name, c.Name)
+		}
 	}
 	return cmp.Or(text, "> nothing\n")
 }

@@ -262,17 +262,30 @@ func (s *story) delays(o *outage) (all []Reason) {
 			all = append(all, wait)
 		}
 	}
-	if t := o.next; t != nil && t.took != nil && t.active != nil && t.from.Equal(o.to) { // as by units, or a promotion
-		taking := span{t.took.Time, t.active.Time}.within(o.span)
-		isExplained := slices.ContainsFunc(all, func(r Reason) bool { return r.Node == t.node && taking.has(r.Time) })
-		if taking.length(s.now) >= slowTakeover && !isExplained {
-			all = append(all, Reason{Code: SlowTakeover, Time: taking.from, Node: t.node, Seconds: taking.length(s.now).Seconds()})
-		}
-	}
+	all = append(all, s.slowTakeovers(o, all)...)
 	if t := o.next; t != nil && t.delivered != nil && t.from.Equal(o.to) {
 		all = append(all, Reason{Code: Delivery, Time: t.active.Time, Node: t.node, Seconds: t.from.Sub(t.active.Time).Seconds()})
 	}
 	return addedUp(all)
+}
+
+// slowTakeovers returns those that no other delay explains, as by units or a promotion: the one that has
+// ended an outage, and those that were given up.
+func (s *story) slowTakeovers(o *outage, delays []Reason) (all []Reason) {
+	for _, t := range selected(s.tenures, func(t *tenure) bool { return t.took != nil }) {
+		code, taking := GivenUp, span{t.took.Time, t.to}
+		if t == o.next && t.active != nil && t.from.Equal(o.to) {
+			code, taking.to = SlowTakeover, t.active.Time
+		} else if t.active != nil || t.lasts() || !t.from.Equal(forever) {
+			continue
+		}
+		taking = taking.within(o.span)
+		isExplained := slices.ContainsFunc(delays, func(r Reason) bool { return r.Node == t.node && taking.has(r.Time) })
+		if taking.length(s.now) >= slowTakeover && !isExplained {
+			all = append(all, Reason{Code: code, Time: taking.from, Node: t.node, Seconds: taking.length(s.now).Seconds()})
+		}
+	}
+	return all
 }
 
 // addedUp makes one of the equal delays of an outage. A host records one for each of its attempts.

@@ -99,6 +99,7 @@ const (
 	WaitHook       Code = "wait-hook"
 	SlowHook       Code = "slow-hook"
 	SlowTakeover   Code = "slow-takeover"
+	GivenUp        Code = "takeover-given-up"
 	Delivery       Code = "wait-cloud"
 	BothActive     Code = "both-active"
 	HeldBack       Code = "held-back"
@@ -111,6 +112,7 @@ const (
 
 const (
 	killed     = "was killed, or the host lost power"
+	ended      = "hung or " + killed // a daemon that is killed while it hangs cannot record that
 	lookAtEnd  = "Its last messages are there: journalctl -u murakumo, and after a reboot journalctl -b -1 -e"
 	ordered    = "It recurs only if somebody does that again"
 	testPaths  = "To test the network: mrkmctl doctor"
@@ -133,8 +135,8 @@ var words = map[Code]struct {
 	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down", true},
 	Unheard:        {"the daemon on {node} ran on, but {other} did not hear it", "It can recur until you know why {other} did not hear {node}. " + testPaths, true},
 	Stalled:        {"the daemon on {node} stood still", "It can recur until you know what held it up, such as swapping or a paused machine. Its service may have gone on meanwhile", true},
-	Crashed:        {"the daemon on {node} " + killed, "It can recur until you know what ended {node}. " + lookAtEnd, true},
-	PowerLost:      {"{hosts} lost their power, or their daemons were killed", "It can recur until you know what ended them. The last messages of each: journalctl -b -1 -e", true},
+	Crashed:        {"the daemon on {node} " + ended, "It can recur until you know what ended {node}. " + lookAtEnd, true},
+	PowerLost:      {"{hosts} lost their power, or their daemons hung or were killed", "It can recur until you know what ended them. The last messages of each: journalctl -b -1 -e", true},
 	Stopped:        {"the daemon on {node} was stopped", "", false},
 	HostRemoved:    {"{user} removed {node} from the cluster", ordered, false},
 	AliasRemoved:   {"{user} removed the service from {node}", ordered, false},
@@ -155,7 +157,7 @@ var words = map[Code]struct {
 	waitData:       {"{node} waited {seconds} for the data of {other}", "", false},
 	HeldBack:       {"no failover for {seconds}: {node} held the service back, because it had moved back and forth", "", false},
 	StandbyStopped: {"no failover to {node}: its daemon was stopped", "", false},
-	StandbyKilled:  {"no failover to {node}: its daemon " + killed, "", false},
+	StandbyKilled:  {"no failover to {node}: its daemon " + ended, "", false},
 	StandbySilent:  {"no failover to {node}: it did not respond", "", false},
 	CloudDeclined:  {"the cloud did not move the address to {node}", "", false},
 	Unserved:       {text: "it counted as down on {node}", fault: true},
@@ -164,6 +166,7 @@ var words = map[Code]struct {
 	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
 	SlowHook:       {"on-activate took {seconds} on {node}", "", false},
 	SlowTakeover:   {"taking over took {seconds} on {node}", "The next takeover there can be as slow. The log of the daemon there has its steps, such as the start of each unit", false},
+	GivenUp:        {"{node} was taking over for {seconds}, and did not finish", "The log of the daemon on {node} has the steps of that takeover, such as the start of each unit", false},
 	Delivery:       {"{node} was active, and the cloud took {seconds} more to deliver the address there", "", false},
 	BothActive:     {"{node} and {other} were both active for {seconds}, and clients may have written on both", "It can recur until you know why {other} did not hear {node}. " + testPaths, false},
 	Meanwhile:      {"meanwhile", "", false},

@@ -131,7 +131,7 @@ func TestMove(t *testing.T) {
 		c.Hosts[1].Break()
 		time.Sleep(5 * time.Second)
 		o := control.Order{Action: "move", Alias: sim.Service, To: "server-02"}
-		if got := order(t, c.Hosts[2], o); !strings.Contains(got, "would cause an outage") {
+		if got := order(t, c.Hosts[2], o); !strings.Contains(got, "nothing was moved") || !strings.Contains(got, "mrkmctl check") {
 			t.Errorf("to an unhealthy host: %s", got)
 		}
 		if got := order(t, c.Hosts[2], control.Order{Action: "move", Alias: "mysql-servr"}); got != "no host has the service mysql-servr; did you mean mysql-server?" {

@@ -140,7 +140,7 @@ What happened:
 		c.Hosts[1].Start()
 		time.Sleep(5 * time.Second)
 		wantWhy(t, c.Hosts[0], `mysql-server has been active on server-03 (10.0.0.3) since T, for 1 minute.
-server-03 took over because the daemon on server-02 was killed, or the host lost power.
+server-03 took over because the daemon on server-02 hung or was killed, or the host lost power.
 If server-03 died now, server-02 would take over after 3 s.
 No automatic failback to server-02 (preempt is off on server-03). To move it: mrkmctl move mysql-server server-02
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
