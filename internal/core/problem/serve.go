@@ -99,6 +99,14 @@ var (
 		Reason: "{upstream} responds over UDP, but not over TCP",
 		Remedy: "Check that TCP to that address and port is allowed, on that server and on the way to it.",
 	})
+	// UpstreamLostNames changes no state: the names may have been deleted on purpose.
+	UpstreamLostNames = Define[LostSample](Row{
+		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, MayHarm: true, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Title:  "names that {upstream} has resolved for {host} have lost their addresses",
+		Reason: "one is {name}, and the latest queries of clients have got none either",
+		Remedy: "Ask that server for that name with dig. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
+			"If the names are gone on purpose, this ends with the next address, or a minute after the last query.",
+	})
 	NamesLost = Define[LostNames](Row{
 		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
 		Title: "queries come to {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",
@@ -448,3 +456,6 @@ type (
 )
 
 const lookAtUpstream = "Look at the log of that server, and at its own way to other DNS servers."
+
+// LostSample is one of the names for which an upstream has had an address, and has none now.
+type LostSample struct{ Upstream, Name string }

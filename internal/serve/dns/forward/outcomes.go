@@ -307,7 +307,7 @@ func (g *group) responding(problemLasts bool, now int64) (all []string) {
 	return all
 }
 
-// Failing returns a problem for each suffix whose clients get errors although its upstreams respond.
+// Failing returns a problem for each suffix whose clients get errors or no addresses, although its upstreams respond.
 // It sends the tests that are due.
 func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 	now := f.now()
@@ -319,6 +319,7 @@ func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 	for _, g := range r.all() {
 		all = append(all, f.withoutTCP(g, overdue[g], now, o)...)
 		all = append(all, f.failedQueries(g, overdue[g], now)...)
+		all = append(all, f.withLostNames(g, now, o)...)
 	}
 	return all
 }
