@@ -99,9 +99,8 @@ var (
 		Reason: "{upstream} responds over UDP, but not over TCP",
 		Remedy: "Check that TCP to that address and port is allowed, on that server and on the way to it.",
 	})
-	// UpstreamLostNames changes no state: the names may have been deleted on purpose.
 	UpstreamLostNames = Define[LostSample](Row{
-		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, MayHarm: true, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "names that {upstream} has resolved for {host} have lost their addresses",
 		Reason: "one is {name}, and the latest queries of clients have got none either",
 		Remedy: "Ask that server for that name with dig. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
