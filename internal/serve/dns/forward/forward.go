@@ -447,7 +447,9 @@ func (f *Forwarder) probeKnownQuery(u *upstream, g *group, now int64, o *outbox)
 		return
 	}
 	u.lastKnownQuery = now
-	f.sendTest(u, &u.answered, g, now, o)
+	for range g.testCopies(u, now) {
+		f.sendTest(u, &u.answered, g, now, o)
+	}
 }
 
 // logFailure logs that an upstream has failed, at most once a second.

@@ -154,3 +154,15 @@ func (f *Forwarder) test(u *upstream, now int64, o *outbox) {
 	}
 	f.probeKnownQuery(u, u.home, now, o)
 }
+
+// confirmingTests is how many queries at once test an upstream that has only failed to answer tests.
+const confirmingTests = 5
+
+// testCopies returns how many queries make one test. Without clients, nothing else tells a lost packet from a dead upstream.
+func (g *group) testCopies(u *upstream, now int64) int {
+	isSilent := u.health.down && u.health.failure == nil && u.udp != nil
+	if isSilent && g.outcomes.recent(now).forwarded == 0 {
+		return confirmingTests
+	}
+	return 1
+}

@@ -81,3 +81,19 @@ func TestLate(t *testing.T) {
 		}
 	}
 }
+
+// TestLossWithoutClients: a standby does not say that no name resolves because half of its tests get lost.
+func TestLossWithoutClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, after(time.Millisecond, atTimes(50, silent)))
+		const looks = 3000
+		down := 0
+		for range looks {
+			time.Sleep(900 * time.Millisecond)
+			down += len(h.Problems())
+		}
+		if t.Logf("down in %d of %d looks", down, looks); down > looks/100 {
+			t.Error("that is over one in a hundred")
+		}
+	})
+}
