@@ -102,9 +102,9 @@ var (
 	UpstreamLostNames = Define[LostSample](Row{
 		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "names that {upstream} has resolved for {host} have lost their addresses",
-		Reason: "one is {name}, and the latest queries of clients have got none either",
+		Reason: "one is {name}, and the latest forwarded queries have got none either",
 		Remedy: "Ask that server for that name with dig. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
-			"If the names are gone on purpose, this ends with the next address, or a minute after the last query.",
+			"If the names are gone on purpose, this ends with the next address, or a minute after the last such response has expired.",
 	})
 	NamesLost = Define[LostNames](Row{
 		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,

@@ -273,19 +273,28 @@ func (s *story) delays(o *outage) (all []Reason) {
 // ended an outage, and those that were given up.
 func (s *story) slowTakeovers(o *outage, delays []Reason) (all []Reason) {
 	for _, t := range selected(s.tenures, func(t *tenure) bool { return t.took != nil }) {
-		code, taking := GivenUp, span{t.took.Time, t.to}
-		if t == o.next && t.active != nil && t.from.Equal(o.to) {
-			code, taking.to = SlowTakeover, t.active.Time
-		} else if t.active != nil || t.lasts() || !t.from.Equal(forever) {
+		var code Code
+		var end time.Time
+		switch {
+		case t == o.next && t.active != nil && t.from.Equal(o.to):
+			code, end = SlowTakeover, t.active.Time
+		case t.wasGivenUp():
+			code, end = GivenUp, t.to
+		default:
 			continue
 		}
-		taking = taking.within(o.span)
+		taking := span{t.took.Time, end}.within(o.span)
 		isExplained := slices.ContainsFunc(delays, func(r Reason) bool { return r.Node == t.node && taking.has(r.Time) })
 		if taking.length(s.now) >= slowTakeover && !isExplained {
 			all = append(all, Reason{Code: code, Time: taking.from, Node: t.node, Seconds: taking.length(s.now).Seconds()})
 		}
 	}
 	return all
+}
+
+// wasGivenUp reports whether a daemon has ended its takeover before it served. After a crash, nobody knows how long it has tried.
+func (t *tenure) wasGivenUp() bool {
+	return t.active == nil && t.from.Equal(forever) && !t.lasts() && t.lastSign.IsZero()
 }
 
 // addedUp makes one of the equal delays of an outage. A host records one for each of its attempts.

@@ -18,7 +18,7 @@ func withoutRecords(q *dns.Msg, respond func(*dns.Msg)) error {
 	return nil
 }
 
-// TestUpstreamLosesNames: each response is valid, and no client gets an address. A spare upstream is not asked.
+// TestUpstreamLosesNames: each response is valid, and no client gets an address.
 func TestUpstreamLosesNames(t *testing.T) {
 	works := responds(dns.RcodeSuccess)
 	for name, lost := range map[string]behavior{"no such name": responds(dns.RcodeNameError), "no address": withoutRecords} {
@@ -44,17 +44,64 @@ func TestUpstreamLosesNames(t *testing.T) {
 	}
 }
 
-// TestMissingNamesAreNoProblem: clients ask only for names that have never existed, and two earlier ones were deleted.
+// withSamples runs a test after three names below "gone" have had an address for a second.
+func withSamples(t *testing.T, name string, test func(t *testing.T, h *harness)) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHarness(t, true, respondsA(1, "192.0.2.1"), responds(dns.RcodeNameError))
+			for _, name := range []string{"a.gone.", "b.gone.", "c.gone."} {
+				h.ask(name)
+			}
+			time.Sleep(2 * time.Second)
+			test(t, h)
+		})
+	})
+}
+
+// TestMissingNamesAreNoProblem: no forwarded query gets an address, but the upstream has not lost its names.
 func TestMissingNamesAreNoProblem(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		works := responds(dns.RcodeSuccess)
-		h := newHarness(t, true, works)
-		for _, name := range []string{"a.example.org.", "b.gone.", "c.gone."} {
-			h.ask(name)
+	works, missing := respondsA(3600, "192.0.2.1"), responds(dns.RcodeNameError)
+	for name, prepare := range map[string]func(*harness){
+		"they have never existed":   func(h *harness) { h.change(1, forSuffix(".never.", missing, works)) },
+		"only the spare lacks them": func(h *harness) { h.change(1, silent) },
+		"the samples time out":      func(h *harness) { h.change(1, forSuffix(".gone.", silent, missing)) },
+		"only short-lived ones were deleted": func(h *harness) {
+			h.change(1, forSuffix(".org.", works, respondsA(1, "192.0.2.1")))
+			h.ask("www.example.org.")
+			h.busy(10, "gone.")
+			h.change(1, forSuffix(".org.", works, missing))
+		},
+		"they were lost a while ago": func(h *harness) {
+			h.change(1, missing)
+			h.busy(5, "gone.")
+			time.Sleep(2 * missesQuiet)
+			h.change(1, forSuffix(".never.", missing, works))
+		},
+	} {
+		withSamples(t, name, func(t *testing.T, h *harness) {
+			prepare(h)
+			if found := h.busy(60, "never."); found != nil {
+				t.Error(found[0].Words("srv1", "").Text())
+			}
+		})
+	}
+}
+
+// TestLostNamesInCache: the problem lasts while clients get the upstream's responses from the cache.
+func TestLostNamesInCache(t *testing.T) {
+	withSamples(t, "for five minutes", func(t *testing.T, h *harness) {
+		h.change(1, func(q *dns.Msg, respond func(*dns.Msg)) error {
+			soa, err := dns.NewRR("gone. 300 SOA ns. admin. 1 1 1 1 300")
+			m := new(dns.Msg).SetRcode(q, dns.RcodeNameError)
+			m.Ns = []dns.RR{soa}
+			respond(m)
+			return err
+		})
+		h.busy(3, "gone.")
+		if time.Sleep(5 * time.Minute); h.failing() == nil {
+			t.Error("the problem has ended before the responses expired")
 		}
-		h.change(1, forSuffix(".gone.", responds(dns.RcodeNameError), works))
-		if found := h.busy(60, "gone."); found != nil {
-			t.Error(found[0].Words("srv1", "").Text())
-		}
+		time.Sleep(missesQuiet)
+		problemtest.Want(t, h.failing)
 	})
 }

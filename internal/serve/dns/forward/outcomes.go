@@ -319,7 +319,8 @@ func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 	for _, g := range r.all() {
 		all = append(all, f.withoutTCP(g, overdue[g], now, o)...)
 		all = append(all, f.failedQueries(g, overdue[g], now)...)
-		all = append(all, f.withLostNames(g, now, o)...)
+		f.testSamples(g, now, o)
+		all = append(all, f.lostSamples(g, now)...)
 	}
 	return all
 }

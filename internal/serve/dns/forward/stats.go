@@ -160,8 +160,8 @@ const confirmingTests = 5
 
 // testCopies returns how many queries make one test. Without clients, nothing else tells a lost packet from a dead upstream.
 func (g *group) testCopies(u *upstream, now int64) int {
-	isSilent := u.health.down && u.health.failure == nil && u.udp != nil
-	if isSilent && g.outcomes.recent(now).forwarded == 0 {
+	fellSilent := u.health.down && u.health.failure == nil && u.udp != nil && u.health.silence(now) < outcomeWindow
+	if fellSilent && g.outcomes.recent(now).forwarded == 0 {
 		return confirmingTests
 	}
 	return 1
