@@ -80,7 +80,7 @@ var (
 	QueriesFail = Define[FailedQueries](Row{
 		Code: "queries-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "some DNS queries fail on {host}, because {upstreams} answers only at times",
-		Reason: "{failed} of the last {forwarded} forwarded queries got an error",
+		Reason: "{failed} of the last {forwarded} forwarded queries got an error, or no response for 2 s",
 		Remedy: "Look at the load of that server, and for packet loss or a rate limit on the way to it. With another server under resolver in the file, clients notice less.",
 	})
 	DomainsFail = Define[FailedQueries](Row{

@@ -44,11 +44,33 @@ type outcomes struct {
 	half              int64 // the number of the present half
 	present, previous tally
 	lastFailure       int64
+	harm              harm
 	outageFailsUntil  int64 // until then, queries can fail that came during the latest outage
 	lastSuccess       int64
 	failedBits        byte   // of the latest query that has failed
 	streak            streak // the failures since lastSuccess
 	domainsFailSince  int64  // 0: the latest look has not found that problem
+}
+
+// harm is a time in which queries have failed or needed a second attempt, without a pause of clientsQuiet.
+type harm struct {
+	since, last int64
+	isReported  bool
+}
+
+func (h *harm) add(start, now int64) {
+	if h.last == 0 || now-h.last >= int64(clientsQuiet) {
+		*h = harm{since: start}
+	}
+	h.last = now
+}
+
+// report returns its beginning. Errors from long before control queries failed were those of broken names.
+func (h *harm) report(now int64) (since int64) {
+	if !h.isReported {
+		h.since, h.isReported = max(h.since, now-int64(controlsQuiet)), true
+	}
+	return h.since
 }
 
 // streak counts queries that have failed in a row.
@@ -95,11 +117,12 @@ func (fl *flight) outcomeWithoutAnswer() outcome {
 type tally struct {
 	forwarded, failed int
 	unanswered        int    // of the failed queries
+	retried           int    // answered, but only after a timeout
 	domains           uint64 // of the failed queries: each has one of the bits
 }
 
 func (t tally) plus(u tally) tally {
-	return tally{t.forwarded + u.forwarded, t.failed + u.failed, t.unanswered + u.unanswered, t.domains | u.domains}
+	return tally{t.forwarded + u.forwarded, t.failed + u.failed, t.unanswered + u.unanswered, t.retried + u.retried, t.domains | u.domains}
 }
 
 // recent returns the sum of both halves, after it has dropped those that are too old.
@@ -115,6 +138,12 @@ func (c *outcomes) recent(now int64) tally {
 
 func (t tally) hasManyFailures() bool {
 	return t.failed >= minFailures && t.failed*failureShare >= t.forwarded
+}
+
+// withRetries counts the clients that have waited for a lost packet as failed. Many have given up by then.
+func (t tally) withRetries() tally {
+	t.failed += t.retried
+	return t
 }
 
 func (t tally) failsInManyDomains() bool {
@@ -159,6 +188,7 @@ func (g *group) recordFailure(fl *flight, clients int, got outcome, now int64) {
 		c.streak.add(t, fl.start, now)
 	}
 	c.lastFailure, c.failedBits = now, fl.key.bits()
+	c.harm.add(fl.start, now)
 }
 
 // recentStreak returns the streak, unless its latest failure is too old.
@@ -180,13 +210,17 @@ func (f *Forwarder) recordOutcome(fl *flight, clients int, got outcome, now int6
 	case gotAnswer:
 		g.outcomes.present.forwarded += clients
 		g.outcomes.lastSuccess, g.outcomes.streak = now, streak{}
+		if now-fl.start >= int64(attemptTime) && len(fl.attempts) > 1 {
+			g.outcomes.present.retried += clients
+			g.outcomes.harm.add(fl.start, now)
+		}
 	case gotTruncated: // it has its own problem, and says nothing of domains or of packet loss
 		fl.recordStreamFailures(now)
 		return
 	default:
 		g.recordFailure(fl, clients, got, now)
 	}
-	isMixed := before.hasManyFailures() && before.failed < before.forwarded // an upstream that is down gets no more queries
+	isMixed := before.withRetries().hasManyFailures() && before.failed < before.forwarded // an upstream that is down gets no more queries
 	if isMixed && !f.closed {
 		for _, u := range g.upstreams {
 			f.sendControl(u, g, now, o)
@@ -348,9 +382,14 @@ func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []prob
 		}
 	}
 	manyFail := recent.hasManyFailures() && now-c.lastFailure < int64(clientsQuiet)
-	if upstreams := g.unreliable(now); manyFail && upstreams != nil {
-		return []problem.Problem{problem.QueriesFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: recent.failed, Forwarded: recent.forwarded})}
+	harmed := recent.withRetries()
+	manyHarmed := harmed.hasManyFailures() && now-c.harm.last < int64(clientsQuiet)
+	if upstreams := g.unreliable(now); manyHarmed && upstreams != nil {
+		p := problem.QueriesFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: harmed.failed, Forwarded: harmed.forwarded})
+		p.Since = f.epoch.Add(time.Duration(c.harm.report(now)))
+		return []problem.Problem{p}
 	}
+	c.harm.isReported = false
 	upstreams := g.responding(since != 0, now)
 	switch {
 	case upstreams == nil:

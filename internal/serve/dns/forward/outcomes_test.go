@@ -81,6 +81,23 @@ func TestUpstreamAnswersAtTimes(t *testing.T) {
 	}
 }
 
+// TestRetriesHideLoss: a second attempt saves most queries, but their clients have waited for 2 s.
+func TestRetriesHideLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, responds(dns.RcodeSuccess))
+		h.busy(30, "example.org.")
+		h.change(1, after(time.Millisecond, atTimes(20, silent)))
+		began := time.Now()
+		found := h.busy(90, "example.org.")
+		if t.Logf("a problem in %d of 90 s", len(found)); len(found) < 60 {
+			t.Fatal("that is too little")
+		}
+		if late := found[0].Since.Sub(began); late.Abs() > 2*time.Second {
+			t.Errorf("it dates from %v after the fault", late)
+		}
+	})
+}
+
 // TestErrorsThatAreNoProblem: the upstreams are not to blame for the errors, or another upstream helps.
 func TestErrorsThatAreNoProblem(t *testing.T) {
 	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
