@@ -64,7 +64,7 @@ func (c *Checks) Failure(name string) string {
 	if unit, found := c.endedUnit(refusal{failed.closedPort(), c.Worked(name)}); found {
 		return fmt.Sprintf("%s (port %d belonged to %s: %s)", last.Error, failed.at.Port(), unit.Name, unit.Reason)
 	}
-	if p, found := c.users.of(failed.at, c.Worked(name)); found {
+	if p, found := c.users.of(failed.at, c.Worked(name)); found && p.Name != "" { // without a name, it has just ended
 		return fmt.Sprintf("%s (port %d belongs to %s, process %s)", last.Error, failed.at.Port(), p.Name, p.PID)
 	}
 	return last.Error

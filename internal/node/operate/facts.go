@@ -229,7 +229,7 @@ func lossOf(e journal.Entry, now time.Time) (l doctor.Loss, counts bool) {
 		l.Fault, l.Host = doctor.Died, e.Cause.Node
 		return l, now.Sub(e.Time) < takeoversIn
 	}
-	if e.Cause.Is(cause.Unhealthy) {
+	if e.Cause.Is(cause.Unhealthy) || e.Cause.Is(cause.Dying) {
 		l.Fault = doctor.Unhealthy
 	}
 	return l, e.Event == journal.Inactive && slices.ContainsFunc(failures, e.Cause.Is) && now.Sub(e.Time) < takeoversIn

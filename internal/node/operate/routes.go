@@ -1,8 +1,6 @@
 package operate
 
 import (
-	"cmp"
-
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/machine"
@@ -14,7 +12,11 @@ func (c *Commands) routeProblem(m catalog.Member) string {
 	if c.Simulated || !isMissed || m.Status != catalog.Alive && m.Status != catalog.Dead {
 		return ""
 	}
-	return cmp.Or(machine.RouteProblem(c.View().Self(), c.Gossip.At(m.Owner)), c.overlap(m.Owner))
+	at := c.Gossip.At(m.Owner)
+	if why := machine.RouteProblem(c.View().Self(), at); why != "" {
+		return why + ", for " + at.Addr().String() // the address can be the mistake
+	}
+	return c.overlap(m.Owner)
 }
 
 // overlap returns which network takes the packets for a host that runs and misses them. An overlap can be intended, so it

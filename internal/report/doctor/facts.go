@@ -86,7 +86,7 @@ type Hold struct {
 	Why   string      `json:"why"`            // such as "drained by alice: kernel update"
 }
 
-// The faults of a [Loss]. With "", it was the network or a hook.
+// The faults of a [Loss]. With "", it was the network, or a hook or unit that took too long.
 const (
 	Died      = "died" // the host or its daemon ended without a goodbye
 	Unhealthy = "unhealthy"

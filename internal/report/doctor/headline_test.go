@@ -199,6 +199,20 @@ func TestOutageAfterDegradedTime(t *testing.T) {
 	}
 }
 
+// Clients may have been served between two periods. An earlier period that overlaps with the first one does not end that doubt.
+func TestOutageAcrossThreeHosts(t *testing.T) {
+	const period = `facts %s {"%s": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:%sZ"%s}]}`
+	s := newStory(t)
+	s.read("raise web-1 unreached alias=shop since=03:29:50")
+	s.read(fmt.Sprintf(period, "web-1", "lasting", "50", ""))
+	s.read(fmt.Sprintf(period, "web-2", "ended", "40", `, "to": "2026-03-01T03:29:48Z"`))
+	s.read(fmt.Sprintf(period, "web-3", "ended", "30", `, "to": "2026-03-01T03:29:41Z"`))
+	s.outcome()
+	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for about 30 s" {
+		t.Error(got)
+	}
+}
+
 // Only the host that has released a service knows when that was.
 func TestOutageWithoutReportOfLastHost(t *testing.T) {
 	for fault, want := range map[string]string{"untold web-1": "at least 60 s", "untold web-3": "60 s", "stopped web-1": "60 s"} {

@@ -147,8 +147,8 @@ func (x *search) extendAcrossHosts() {
 	for _, p := range ended {
 		s := x.standings[p.Subject]
 		if !x.relapsed[p.Subject] && s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
-			if s.Since.Sub(p.To) > availability.HandOver/2 { // clients may have been served in between
-				p.OrEarlier, p.Unnoticed = true, s.Since.Sub(p.From).Seconds()
+			if certain := s.Since.Add(s.Unnoticed); certain.Sub(p.To) > availability.HandOver/2 { // clients may have been served in between
+				p.OrEarlier, p.Unnoticed = true, certain.Sub(p.From).Seconds()
 			}
 			x.standings[p.Subject] = datedBy(s, p)
 		}

@@ -67,7 +67,7 @@ func (t *timeline) review(p Past, stories []*story) History {
 	}
 	for _, n := range p.Nodes {
 		if n.Missing != 0 && n.Missing != Removed {
-			h.Missing = append(h.Missing, n.Label())
+			h.Missing = append(h.Missing, n.labelAmong(p.Nodes))
 		}
 	}
 	h.Begins = begins(p.Nodes)

@@ -23,6 +23,16 @@ type Node struct {
 // Label returns the name of the node, or its address.
 func (n *Node) Label() string { return cmp.Or(n.Name, n.Address.String()) }
 
+// labelAmong is Label, but the address if another node has the same name, as after a change of the address.
+func (n *Node) labelAmong(all []Node) string {
+	for i := range all {
+		if all[i].Name == n.Name && all[i].Address != n.Address {
+			return n.Address.String()
+		}
+	}
+	return n.Label()
+}
+
 // Missing is why a node has sent no report.
 type Missing uint8
 
