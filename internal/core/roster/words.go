@@ -80,6 +80,9 @@ func (o Outlook) Text() string {
 	case o.Outcome == OnlyCopy:
 		return "would have no host with all transactions"
 	case o.Outcome == Attempt:
+		if next.KeepsTurn { // another host may be ready
+			return "would fail over to " + next.Label() + ", which is not ready"
+		}
 		return "would have only " + next.Label() + ", which is not ready"
 	case o.WritesWait:
 		return "would accept no writes (strict: too few replicas)"

@@ -146,6 +146,8 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 		return f.prolonged[0] + " stays down: ", "", problem.Critical
 	case len(f.prolonged) > 1:
 		return some(f.prolonged) + " stay down: ", "", problem.Critical
+	case f.goesFirst:
+		return "", "so a failover of " + some(f.exposed) + " would lead to a host that is not ready", f.severityOfExposure()
 	case len(f.exposed) == 1:
 		return "", "so " + f.exposed[0] + " has no standby", f.severityOfExposure()
 	case len(f.exposed) > 1:

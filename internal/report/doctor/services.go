@@ -160,8 +160,15 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		f.held = append(f.held, s.Name)
 	default:
 		f.exposed = append(f.exposed, s.Name)
+		f.goesFirst = f.goesFirst || skipsReadyStandby(s)
 	}
 	return Service{Service: s, State: standing.State, Exposed: true}
+}
+
+// skipsReadyStandby reports whether a failover would choose a host that only reports doubt, although another one is ready.
+func skipsReadyStandby(s roster.Service) bool {
+	next, _ := s.Next()
+	return next.KeepsTurn && slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return !c.HasDuty() && c.Readiness == roster.Ready })
 }
 
 // worstFault returns the most severe fault with a certain effect, nil if there is none.
