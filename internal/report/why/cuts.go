@@ -30,6 +30,19 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	})
 }
 
+// silentSince returns the last heartbeat of a host from which another one took over. If that one was cut
+// off first, it has missed later ones, which a third candidate got.
+func (s *story) silentSince(host netip.Addr, next *tenure) time.Time {
+	since := next.took.began()
+	for _, m := range s.silencesOf(host, span{next.took.Time, next.took.Time}) {
+		bySame := func(o *miss) bool { return o.by == m.by }
+		if before := m.from.Add(-heardLately); s.involves(m.by) && slices.ContainsFunc(s.missedByThird(next.node, host, before), bySame) {
+			since = latest(since, m.from)
+		}
+	}
+	return since
+}
+
 // wasIsolatedAlone reports whether a host took over while it heard no other one, and no other takeover shows that the
 // silent host was missed, too, or that the whole network had failed. It needs no journal of a third candidate.
 func (s *story) wasIsolatedAlone(took *Event) bool {

@@ -193,7 +193,7 @@ func (s *story) addSilence(t *tenure) {
 	}
 	ofSilent := s.missesOf(before.node, at)
 	byThird := func(m *miss) bool { return m.by != t.node && m.by != before.node && !m.heard }
-	l := &lapse{span{t.took.began(), earliest(t.from, t.to)}, s.silence(t, before)}
+	l := &lapse{span{s.silentSince(before.node, t), earliest(t.from, t.to)}, s.silence(t, before)}
 	if l.why.Code == Unheard && !slices.ContainsFunc(ofSilent, byThird) && s.wasIsolatedAlone(t.took) {
 		return
 	}
