@@ -63,6 +63,7 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 	n := &Node{Core: core, socket: socket, checkSocket: wake.New(), reloaded: wake.New(), sockets: sockets, complete: make(chan struct{})}
 	n.dns = server.New(server.Config{
 		DNS: cfg.DNS, Host: cfg.Host.Name, Log: env.Log, Sockets: sockets, Complete: n.complete, Unresolved: core.statics.NoteUnresolved,
+		Changed: core.Look,
 	}, core.View)
 	n.recallDNSAccess(cfg)
 	core.testUpstreams = n.dns.TestUpstreams

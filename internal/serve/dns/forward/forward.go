@@ -17,6 +17,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/histogram"
 	"murakumo/internal/lib/loglimit"
+	"murakumo/internal/lib/wake"
 	"murakumo/internal/serve/dns/wire"
 )
 
@@ -61,6 +62,8 @@ type Forwarder struct {
 	// Follow gets a response that ends with a CNAME. It returns the response for the client, or nil if c.To gets that later.
 	// nil: clients get the CNAME alone. It may be set before Run. It must not block and must not keep c.
 	Follow func(c *Client, response []byte) []byte
+	// Changed is set when a problem that harms clients may have begun. It may be nil, or be given before Run.
+	Changed wake.Signal
 
 	log    *slog.Logger
 	spawn  func(func()) // starts a goroutine that the server waits for

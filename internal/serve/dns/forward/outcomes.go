@@ -47,6 +47,7 @@ type outcomes struct {
 	harm              harm
 	outageFailsUntil  int64 // until then, queries can fail that came during the latest outage
 	lastSuccess       int64
+	lastSignal        int64
 	failedBits        byte   // of the latest query that has failed
 	streak            streak // the failures since lastSuccess
 	domainsFailSince  int64  // 0: the latest look has not found that problem
@@ -219,12 +220,22 @@ func (f *Forwarder) recordOutcome(fl *flight, clients int, got outcome, now int6
 		return
 	default:
 		g.recordFailure(fl, clients, got, now)
+		f.signalFailures(g, now)
 	}
 	isMixed := before.withRetries().hasManyFailures() && before.failed < before.forwarded // an upstream that is down gets no more queries
 	if isMixed && !f.closed {
 		for _, u := range g.upstreams {
 			f.sendControl(u, g, now, o)
 		}
+	}
+}
+
+// signalFailures asks for a look while all queries of a group fail, at most once a second. A short outage would be over before the next one.
+func (f *Forwarder) signalFailures(g *group, now int64) {
+	c := &g.outcomes
+	if now-c.lastSignal >= int64(time.Second) && (c.streak.failed >= minFailures || g.isDown(now)) {
+		c.lastSignal = now
+		f.Changed.Set()
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/wake"
 	"murakumo/internal/testkit/problemtest"
 )
 
@@ -96,6 +97,26 @@ func TestRetriesHideLoss(t *testing.T) {
 			t.Errorf("it dates from %v after the fault", late)
 		}
 	})
+}
+
+// TestOutageAsksForLook: the history gets an outage of a few seconds. A broken domain wakes nobody.
+func TestOutageAsksForLook(t *testing.T) {
+	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
+	for name, test := range map[string]struct {
+		upstream behavior
+		signals  int
+	}{"silent": {silent, 1}, "refuses": {refuses, 1}, "errors": {fails, 1}, "one domain": {forSuffix(".broken.", fails, works), 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHarness(t, true, works)
+			synctest.Wait()
+			h.Changed = wake.New()
+			h.busy(5, "example.org.")
+			h.change(1, test.upstream)
+			if h.busy(3, "example.org.", "example.broken."); len(h.Changed) != test.signals {
+				t.Errorf("%s: %d signals", name, len(h.Changed))
+			}
+		})
+	}
 }
 
 // TestErrorsThatAreNoProblem: the upstreams are not to blame for the errors, or another upstream helps.

@@ -24,6 +24,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/handover"
 	"murakumo/internal/lib/loglimit"
+	"murakumo/internal/lib/wake"
 	local "murakumo/internal/serve/dns"
 	"murakumo/internal/serve/dns/forward"
 	"murakumo/internal/serve/dns/transfer"
@@ -43,6 +44,8 @@ type Config struct {
 	// Unresolved gets each question, in wire form and with the rest of its response, that got NXDOMAIN, SERVFAIL or REFUSED.
 	// It must not block, allocate or keep the bytes. It may be nil.
 	Unresolved func(question []byte)
+	// Changed is [forward.Forwarder.Changed].
+	Changed wake.Signal
 }
 
 // Server is the DNS server of a node. Create it with New, then call Listen, then Run.
@@ -113,7 +116,7 @@ func New(cfg Config, view func() *catalog.View) *Server {
 	s.overTCP = s.newCounters()
 	s.upstreamQueries.New = func() any { return new(upstreamQuery) }
 	s.forwarder = forward.New(cfg.Log, s.wg.Go)
-	s.forwarder.Follow = s.follow
+	s.forwarder.Follow, s.forwarder.Changed = s.follow, cfg.Changed
 	s.policy.Store(&policy{superseded: make(chan struct{})})
 	s.Change(cfg.DNS, cfg.Host)
 	return s
