@@ -36,6 +36,7 @@ type mishapKind struct {
 	endsDaemon   bool // a new daemon follows, which knows no heartbeats
 	holdsAliases bool // no host takes over meanwhile
 	stopsHost    bool // nor do its addresses stay
+	powerless    bool // nor does its backend answer
 	doubtful     bool // the daemons see it, and cannot prove that it stops all clients
 	deafens      bool // its host receives nothing, and goes on sending
 	network      bool // hosts that run do not hear each other, so both can have a plain address
@@ -48,7 +49,7 @@ func (k mishapKind) clashesWith(m *mishap) bool {
 }
 
 var mishapKinds = []mishapKind{
-	{name: "host loses power", cause: losePower, stopsDaemon: true, endsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
+	{name: "host loses power", cause: losePower, powerless: true, stopsDaemon: true, endsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
 	{name: "all hosts lose power", cause: loseAllPower, stopsDaemon: true, stopsHost: true, reach: reachesAllHosts, network: true, alone: true},
 	{name: "daemon is killed", cause: killAndStart, stopsDaemon: true, endsDaemon: true, reach: reachesHost, silent: true},
 	{name: "daemon is stopped", cause: stopAndStart, stopsDaemon: true, endsDaemon: true, stopsHost: true, reach: reachesHost, silent: true},
