@@ -36,7 +36,8 @@ func (s *story) silentSince(host netip.Addr, next *tenure) time.Time {
 	since := next.took.began()
 	for _, m := range s.silencesOf(host, span{next.took.Time, next.took.Time}) {
 		bySame := func(o *miss) bool { return o.by == m.by }
-		if before := m.from.Add(-heardLately); s.involves(m.by) && slices.ContainsFunc(s.missedByThird(next.node, host, before), bySame) {
+		missedNextFirst := slices.ContainsFunc(s.missedByThird(next.node, host, m.from.Add(-heardLately)), bySame)
+		if missedNextFirst && s.involves(m.by) {
 			since = latest(since, m.from)
 		}
 	}

@@ -557,7 +557,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	}
 	u.answered.n, u.hasAnswered, u.doubts = copy(u.answered.b[:], fl.key.bytes()), true, doubts{}
 	fl.shareAsTest()
-	fl.group.lostNames.record(fl, u, &o.response, now)
+	fl.recordAddresses(u, &o.response, now)
 	u.streamFailures.recordAnswer(&fl.key, now)
 	if fl.cache != nil {
 		// Before the flight ends: otherwise a client could come in between and the query would be sent again.

@@ -172,7 +172,7 @@ type group struct {
 	// hedgeShare of a token.
 	hedgeTokens float64
 	outcomes    outcomes
-	lostNames   lostNames
+	lostNames   []lostNames // of each upstream
 }
 
 const (

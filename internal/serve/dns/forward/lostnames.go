@@ -13,7 +13,7 @@ import (
 
 // This file finds upstreams that have lost their names, as with a deleted zone or a filter for private
 // addresses. Their responses are valid, and clients ask for missing names all the time. So after some
-// of those in a row, the upstreams are asked again for samples: names that have had an address.
+// of those in a row, the upstream is asked again for samples: names that have had an address.
 //
 // The samples are the names whose TTLs end last. Those are meant to stay, and clients may still get them from a cache.
 
@@ -24,11 +24,13 @@ const (
 	minMisses = 5
 	// sampleTestInterval is the least time between two tests. The one before has ended by then.
 	sampleTestInterval = attemptTime
+	// maxSampleTries is after how many tests without a valid response a sample is given up.
+	maxSampleTries = 2
 	// missesQuiet ends the problem if no client asks any more.
 	missesQuiet = time.Minute
 )
 
-// lostNames follows the queries of a group for IPv4 addresses. Many names have no other ones.
+// lostNames follows the queries for IPv4 addresses that one upstream gets for one suffix. Many names have no other ones.
 type lostNames struct {
 	samples  []sample
 	misses   misses
@@ -37,19 +39,11 @@ type lostNames struct {
 
 type sample struct {
 	key     queryKey
-	from    *upstream
 	expires int64
-	result  sampleResult
+	// Since the misses began: how often it was tested, and whether it has got a response without an address.
+	tries  int
+	isLost bool
 }
-
-// sampleResult is what the upstream of a sample has said of it since the misses began.
-type sampleResult uint8
-
-const (
-	sampleUntested sampleResult = iota
-	sampleAsked                 // without a valid response so far
-	sampleLost
-)
 
 // misses are the queries of clients that have got no address since any query has got one.
 type misses struct {
@@ -57,25 +51,28 @@ type misses struct {
 	since, until int64 // when they began, and until when they count
 }
 
-// record takes a valid response of an upstream.
-func (l *lostNames) record(fl *flight, from *upstream, r *response, now int64) {
-	if fl.key.qtype() != dns.TypeA {
-		return
+// recordAddresses takes a valid response of an upstream.
+func (fl *flight) recordAddresses(from *upstream, r *response, now int64) {
+	if i := slices.Index(fl.group.upstreams, from); i >= 0 && fl.key.qtype() == dns.TypeA {
+		fl.group.lostNames[i].record(fl, r, now)
 	}
+}
+
+func (l *lostNames) record(fl *flight, r *response, now int64) {
 	known, expires := l.sampleOf(&fl.key), now+int64(r.lifetime())
-	isRepeat, isForClients := known != nil && known.from == from, len(fl.clients) > 0
-	if r.answered {
-		if isRepeat || isForClients { // the test of a spare upstream helps no client
-			l.endMisses()
-			l.keep(&fl.key, from, expires)
-		}
-		return
-	}
-	if isForClients {
+	switch isForClients := len(fl.clients) > 0; {
+	case r.answered && known != nil:
+		known.expires = expires
+		l.endMisses()
+	case r.answered && isForClients: // so the lost samples may have been deleted on purpose
+		l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return s.isLost })
+		l.endMisses()
+		l.keep(&fl.key, expires)
+	case !r.answered && isForClients:
 		l.addMiss(fl, now, expires)
 	}
-	if isRepeat {
-		known.result = sampleLost
+	if !r.answered && known != nil {
+		known.isLost = true
 	}
 }
 
@@ -89,13 +86,9 @@ func (l *lostNames) sampleOf(key *queryKey) *sample {
 }
 
 // keep makes a name a sample, unless all samples last about as long, or longer.
-func (l *lostNames) keep(key *queryKey, from *upstream, expires int64) {
-	if known := l.sampleOf(key); known != nil {
-		known.from, known.expires = from, expires
-		return
-	}
+func (l *lostNames) keep(key *queryKey, expires int64) {
 	if len(l.samples) < sampleCount {
-		l.samples = append(l.samples, sample{key: *key, from: from, expires: expires})
+		l.samples = append(l.samples, sample{key: *key, expires: expires})
 		return
 	}
 	first := &l.samples[0]
@@ -105,14 +98,14 @@ func (l *lostNames) keep(key *queryKey, from *upstream, expires int64) {
 		}
 	}
 	if expires-first.expires >= int64(time.Second) {
-		*first = sample{key: *key, from: from, expires: expires}
+		*first = sample{key: *key, expires: expires}
 	}
 }
 
 func (l *lostNames) endMisses() {
 	l.misses = misses{}
 	for i := range l.samples {
-		l.samples[i].result = sampleUntested
+		l.samples[i].tries, l.samples[i].isLost = 0, false
 	}
 }
 
@@ -129,39 +122,47 @@ func (l *lostNames) addMiss(fl *flight, now, expires int64) {
 	l.misses.until = max(l.misses.until, expires+int64(missesQuiet))
 }
 
-// isSuspect reports whether the samples are worth a test. An upstream that fails has another problem.
+// isSuspect reports whether the samples are worth a test.
 func (l *lostNames) isSuspect(now int64) bool {
-	hasOtherProblem := slices.ContainsFunc(l.samples, func(s sample) bool { return !s.from.seemsToWork() })
-	return len(l.samples) == sampleCount && l.misses.count >= minMisses && now < l.misses.until && !hasOtherProblem
+	return len(l.samples) == sampleCount && l.misses.count >= minMisses && now < l.misses.until
 }
 
-// testSamples sends the tests that are due. It gives up a sample whose first test has got no valid
-// response: its domain may be dead, and further timeouts would count against the upstream.
-func (f *Forwarder) testSamples(g *group, now int64, o *outbox) {
-	l := &g.lostNames
-	if now-l.lastTest < int64(sampleTestInterval) || f.closed {
-		return
+func (l *lostNames) areAllLost(now int64) bool {
+	return l.isSuspect(now) && !slices.ContainsFunc(l.samples, func(s sample) bool { return !s.isLost })
+}
+
+// beginTest returns the samples to ask for now. It gives up those that get no valid response: their
+// domains may be dead, and further timeouts would count against the upstream.
+func (l *lostNames) beginTest(now int64) []sample {
+	if now-l.lastTest < int64(sampleTestInterval) {
+		return nil
 	}
-	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return s.result == sampleAsked })
+	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return !s.isLost && s.tries >= maxSampleTries })
 	if !l.isSuspect(now) {
-		return
+		return nil
 	}
 	l.lastTest = now
 	for i := range l.samples {
-		s := &l.samples[i]
-		s.result = max(s.result, sampleAsked)
-		f.sendTest(s.from, &s.key, g, now, o)
+		l.samples[i].tries++
 	}
+	return l.samples
 }
 
-// lostSamples returns the problem of a group whose samples are all lost.
-func (f *Forwarder) lostSamples(g *group, now int64) []problem.Problem {
-	l := &g.lostNames
-	if !l.isSuspect(now) || slices.ContainsFunc(l.samples, func(s sample) bool { return s.result != sampleLost }) {
-		return nil
+// testSamples sends the tests that are due, and returns a problem for each upstream of a group whose samples are all lost.
+func (f *Forwarder) testSamples(g *group, now int64, o *outbox) (all []problem.Problem) {
+	for i, u := range g.upstreams {
+		if !u.seemsToWork() || f.closed { // it has another problem
+			continue
+		}
+		l := &g.lostNames[i]
+		for _, s := range l.beginTest(now) {
+			f.sendTest(u, &s.key, g, now, o)
+		}
+		if l.areAllLost(now) {
+			p := problem.UpstreamLostNames.With(problem.LostSample{Upstream: u.String(), Name: strings.TrimSuffix(l.samples[0].key.text(), ".")})
+			p.Since = f.epoch.Add(time.Duration(l.misses.since))
+			all = append(all, p)
+		}
 	}
-	shown := &l.samples[0]
-	p := problem.UpstreamLostNames.With(problem.LostSample{Upstream: shown.from.String(), Name: strings.TrimSuffix(shown.key.text(), ".")})
-	p.Since = f.epoch.Add(time.Duration(l.misses.since))
-	return []problem.Problem{p}
+	return all
 }

@@ -26,6 +26,9 @@ func TestUpstreamLosesNames(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newHarness(t, true, works, works)
 				h.busy(5, "example.org.")
+				h.change(1, responds(dns.RcodeServerFailure))
+				h.change(2, respondsA(86400, "192.0.2.2"))
+				h.ask("of-the-spare.example.org.")
 				h.change(1, lost)
 				found := h.busy(20, "example.org.")
 				if len(found) < 18 {
@@ -70,6 +73,13 @@ func TestMissingNamesAreNoProblem(t *testing.T) {
 			h.ask("www.example.org.")
 			h.busy(10, "gone.")
 			h.change(1, forSuffix(".org.", works, missing))
+		},
+		"other names have worked since": func(h *harness) {
+			h.change(1, works)
+			h.busy(1, "gone.")
+			h.change(1, forSuffix(".org.", respondsA(1, "192.0.2.1"), missing))
+			h.busy(5, "gone.")
+			h.busy(1, "example.org.")
 		},
 		"they were lost a while ago": func(h *harness) {
 			h.change(1, missing)

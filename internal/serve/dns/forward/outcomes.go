@@ -74,6 +74,13 @@ func (h *harm) report(now int64) (since int64) {
 	return h.since
 }
 
+// endReport keeps a later report from reaching back into this one.
+func (h *harm) endReport(now int64) {
+	if h.isReported {
+		h.since, h.isReported = now, false
+	}
+}
+
 // streak counts queries that have failed in a row.
 type streak struct {
 	tally
@@ -123,7 +130,10 @@ type tally struct {
 }
 
 func (t tally) plus(u tally) tally {
-	return tally{t.forwarded + u.forwarded, t.failed + u.failed, t.unanswered + u.unanswered, t.retried + u.retried, t.domains | u.domains}
+	return tally{
+		forwarded: t.forwarded + u.forwarded, failed: t.failed + u.failed,
+		unanswered: t.unanswered + u.unanswered, retried: t.retried + u.retried, domains: t.domains | u.domains,
+	}
 }
 
 // recent returns the sum of both halves, after it has dropped those that are too old.
@@ -212,7 +222,7 @@ func (f *Forwarder) recordOutcome(fl *flight, clients int, got outcome, now int6
 		g.outcomes.present.forwarded += clients
 		g.outcomes.lastSuccess, g.outcomes.streak = now, streak{}
 		if now-fl.start >= int64(attemptTime) && len(fl.attempts) > 1 {
-			g.outcomes.present.retried += clients
+			g.outcomes.present.retried++ // only its first client has waited that long
 			g.outcomes.harm.add(fl.start, now)
 		}
 	case gotTruncated: // it has its own problem, and says nothing of domains or of packet loss
@@ -364,8 +374,7 @@ func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 	for _, g := range r.all() {
 		all = append(all, f.withoutTCP(g, overdue[g], now, o)...)
 		all = append(all, f.failedQueries(g, overdue[g], now)...)
-		f.testSamples(g, now, o)
-		all = append(all, f.lostSamples(g, now)...)
+		all = append(all, f.testSamples(g, now, o)...)
 	}
 	return all
 }
@@ -400,7 +409,7 @@ func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []prob
 		p.Since = f.epoch.Add(time.Duration(c.harm.report(now)))
 		return []problem.Problem{p}
 	}
-	c.harm.isReported = false
+	c.harm.endReport(now)
 	upstreams := g.responding(since != 0, now)
 	switch {
 	case upstreams == nil:

@@ -99,7 +99,7 @@ func TestRetriesHideLoss(t *testing.T) {
 	})
 }
 
-// TestOutageAsksForLook: the history gets an outage of a few seconds. A broken domain wakes nobody.
+// TestOutageAsksForLook: an outage is signalled within seconds, and errors between answers are not.
 func TestOutageAsksForLook(t *testing.T) {
 	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
 	for name, test := range map[string]struct {

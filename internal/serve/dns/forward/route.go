@@ -108,7 +108,7 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 		}
 	}
 	for _, suffix := range suffixes {
-		g := &group{suffix: suffix, upstreams: lists[suffix], hedgeTokens: maxHedgeTokens}
+		g := &group{suffix: suffix, upstreams: lists[suffix], hedgeTokens: maxHedgeTokens, lostNames: make([]lostNames, len(lists[suffix]))}
 		i := slices.IndexFunc(old, func(o *group) bool {
 			return o.suffix == suffix && slices.Equal(o.upstreams, g.upstreams)
 		})
