@@ -53,7 +53,7 @@ func TestMoveAvoidsStandbyWithoutBackend(t *testing.T) {
 	three.loseBackend(t)
 	order("move web", "would probably fail clients of web", one)
 	order("drain web", "would probably fail clients of web", one)
-	one.says(t, "moves to server-02 … CLIENTS MAY FAIL", "drain", "--dry-run")
+	one.says(t, "moves to server-02 … CLIENTS MAY FAIL … would fail over to server-02", "drain", "--dry-run")
 	one.says(t, "server-02 is active … CLIENTS MAY FAIL", "move", "web", "server-02", "--force")
 }
 

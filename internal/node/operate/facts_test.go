@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/cause"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 )
 
@@ -33,5 +34,12 @@ func TestMovesAreNoFailures(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: counted %d times, want %d", c.name, got, c.want)
 		}
+	}
+}
+
+func TestDyingUnitIsNoFaultOfTheNetwork(t *testing.T) {
+	now := time.Now()
+	if l, counts := lossOf(journal.Entry{Time: now, Event: journal.Inactive, Cause: cause.Dying}, now); !counts || l.Fault != doctor.Unhealthy {
+		t.Errorf("got %+v, %v", l, counts)
 	}
 }
