@@ -215,7 +215,11 @@ func TestOutageAcrossThreeHosts(t *testing.T) {
 
 // Only the host that has released a service knows when that was.
 func TestOutageWithoutReportOfLastHost(t *testing.T) {
-	for fault, want := range map[string]string{"untold web-1": "at least 60 s", "untold web-3": "60 s", "stopped web-1": "60 s"} {
+	for fault, want := range map[string]string{
+		"untold web-1": "at least 60 s", "untold web-3": "60 s", "stopped web-1": "60 s",
+		`facts web-1 {"lost": [{"alias": "shop", "ago": 60}]}`:  "at least 60 s",
+		`facts web-1 {"lost": [{"alias": "shop", "ago": 300}]}`: "60 s",
+	} {
 		s := newStory(t)
 		s.read("service shop web-1:inactive db-2:inactive")
 		s.read("service queue db-2:active")

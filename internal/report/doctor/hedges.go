@@ -72,6 +72,7 @@ func (x *search) hedgeSequels() {
 }
 
 // hedgeLateNews marks the outages that count from the news of a release. If that host does not respond, its news can have come late, too.
+// If the network has made it release, clients may have been cut off for some seconds by then.
 func (x *search) hedgeLateNews() {
 	for _, service := range x.Services {
 		s := x.standings[availability.OfService(service.Name)]
@@ -79,10 +80,17 @@ func (x *search) hedgeLateNews() {
 			continue
 		}
 		last := slices.MaxFunc(service.Candidates, func(a, b roster.Candidate) int { return cmp.Compare(a.Activation, b.Activation) })
-		if h := x.hosts[last.Address]; last.Activation > 0 && !last.IsGone() && h != nil && (h.Untold != nil || h.Unanswered) {
+		if h := x.hosts[last.Address]; last.Activation > 0 && !last.IsGone() && h != nil && (h.Untold != nil || h.Unanswered || x.noticedLossLate(h, s)) {
 			x.mayBeOlder[s.Subject] = true
 		}
 	}
+}
+
+// noticedLossLate reports whether a host has lost a service since about the beginning of its state, for a fault that no check has dated.
+func (x *search) noticedLossLate(h *Host, s availability.Standing) bool {
+	return slices.ContainsFunc(h.Facts.Lost, func(l Loss) bool {
+		return l.Alias == s.Name && l.Fault == "" && l.Ago <= (x.Now.Sub(s.Since)+availability.HandOver).Seconds()
+	})
 }
 
 // datedWithin is how soon a host records a state at the latest: it notices the fault, and looks every 5 s.
