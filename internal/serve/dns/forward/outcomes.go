@@ -67,9 +67,9 @@ func (h *harm) add(start, now int64) {
 }
 
 // report returns its beginning. Errors from long before control queries failed were those of broken names.
-func (h *harm) report(now int64) (since int64) {
+func (h *harm) report(controlsFailSince int64) (since int64) {
 	if !h.isReported {
-		h.since, h.isReported = max(h.since, now-int64(controlsQuiet)), true
+		h.since, h.isReported = max(h.since, controlsFailSince-int64(controlsQuiet)), true
 	}
 	return h.since
 }
@@ -293,40 +293,45 @@ func (f *Forwarder) sendControl(u *upstream, g *group, now int64, o *outbox) {
 	}
 }
 
-// judge reports whether the upstream has answered a recent control query, and whether it does so only at times.
-func (c *controls) judge(now int64) (answers, atTimes bool) {
+// controlSummary is what the recent control queries to an upstream have got.
+type controlSummary struct {
+	anyPassed                 bool
+	relapses                  int
+	firstFailure, lastFailure int64 // when they were sent
+}
+
+func (c *controls) summary(now int64) (s controlSummary) {
 	var previous controlResult
-	var lastFailure int64
-	relapses := 0
 	for i := range c.ring {
 		q := c.ring[(c.latest+1+i)%len(c.ring)]
 		if q.result == controlOpen || now-q.sent > int64(outcomeWindow) {
 			continue
 		}
 		if q.result == controlPassed {
-			answers = true
+			s.anyPassed = true
 		} else {
-			lastFailure = q.sent
+			s.firstFailure, s.lastFailure = cmp.Or(s.firstFailure, q.sent), q.sent
 		}
 		if previous == controlPassed && q.result == controlFailed {
-			relapses++
+			s.relapses++
 		}
 		previous = q.result
 	}
-	return answers, relapses >= minRelapses && now-lastFailure < int64(controlsQuiet)
+	return s
 }
 
-// unreliable returns the upstreams that answer only at times, unless the group has a reliable one.
-func (g *group) unreliable(now int64) (all []string) {
+// unreliable returns the upstreams that answer only at times, and since when all of them do.
+// It returns none if the group has a reliable one.
+func (g *group) unreliable(now int64) (all []string, since int64) {
 	for _, u := range g.upstreams {
-		switch answers, atTimes := u.controls.judge(now); {
-		case atTimes:
-			all = append(all, u.String())
-		case answers:
-			return nil
+		switch s := u.controls.summary(now); {
+		case s.relapses >= minRelapses && now-s.lastFailure < int64(controlsQuiet):
+			all, since = append(all, u.String()), max(since, s.firstFailure)
+		case s.anyPassed:
+			return nil, 0
 		}
 	}
-	return all
+	return all, since
 }
 
 // failedLast reports whether a client has failed, and none has been served since.
@@ -404,9 +409,9 @@ func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []prob
 	manyFail := recent.hasManyFailures() && now-c.lastFailure < int64(clientsQuiet)
 	harmed := recent.withRetries()
 	manyHarmed := harmed.hasManyFailures() && now-c.harm.last < int64(clientsQuiet)
-	if upstreams := g.unreliable(now); manyHarmed && upstreams != nil {
+	if upstreams, controlsFailSince := g.unreliable(now); manyHarmed && upstreams != nil {
 		p := problem.QueriesFail.With(problem.FailedQueries{Upstreams: upstreams, Failed: harmed.failed, Forwarded: harmed.forwarded})
-		p.Since = f.epoch.Add(time.Duration(c.harm.report(now)))
+		p.Since = f.epoch.Add(time.Duration(c.harm.report(controlsFailSince)))
 		return []problem.Problem{p}
 	}
 	c.harm.endReport(now)

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -18,15 +19,18 @@ import (
 	"murakumo/internal/testkit/problemtest"
 )
 
-// atTimes behaves badly for some percent of the queries, and answers the others.
+// atTimes behaves badly for some percent of the queries, and answers the others. The fate of a query follows from
+// its question and its time. One stream of random numbers would depend on the order of goroutines.
 func atTimes(percent int, bad behavior) behavior {
 	var mu sync.Mutex
-	random := rand.New(rand.NewPCG(1, 2))
+	copies := map[string]int{}
 	return func(q *dns.Msg, respond func(*dns.Msg)) error {
+		query := fmt.Sprint(strings.ToLower(q.Question[0].String()), time.Now().UnixNano())
 		mu.Lock()
-		isBad := random.IntN(100) < percent
+		copies[query]++
+		seed := sha256.Sum256(fmt.Append(nil, query, " ", copies[query]))
 		mu.Unlock()
-		if isBad {
+		if rand.New(rand.NewChaCha8(seed)).IntN(100) < percent {
 			return bad(q, respond)
 		}
 		return responds(dns.RcodeSuccess)(q, respond)
@@ -84,17 +88,40 @@ func TestUpstreamAnswersAtTimes(t *testing.T) {
 
 // TestRetriesHideLoss: a second attempt saves most queries, but their clients have waited for 2 s.
 func TestRetriesHideLoss(t *testing.T) {
+	for before := 20; before < 30; before++ {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHarness(t, true, responds(dns.RcodeSuccess))
+			time.Sleep(time.Duration(before) * time.Millisecond) // each beginning has other losses
+			h.busy(before, "example.org.")
+			h.change(1, after(time.Millisecond, atTimes(20, silent)))
+			began := time.Now()
+			found := h.busy(90, "example.org.")
+			if len(found) < 60 {
+				t.Fatalf("after %d s: a problem in only %d of 90 s", before, len(found))
+			}
+			if late := found[0].Since.Sub(began); late.Abs() > 2*time.Second {
+				t.Errorf("after %d s: it dates from %v after the fault", before, late)
+			}
+		})
+	}
+}
+
+// TestLossIsProvedLate: control queries have luck for a long time. The problem still dates from the first harm to clients.
+func TestLossIsProvedLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newHarness(t, true, responds(dns.RcodeSuccess))
-		h.busy(30, "example.org.")
-		h.change(1, after(time.Millisecond, atTimes(20, silent)))
+		works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
+		h := newHarness(t, true, works)
+		h.busy(5, "example.org.")
 		began := time.Now()
-		found := h.busy(90, "example.org.")
-		if t.Logf("a problem in %d of 90 s", len(found)); len(found) < 60 {
-			t.Fatal("that is too little")
+		var found []problem.Problem
+		for _, luck := range []int{8, 12} {
+			h.change(1, forSuffix(".org.", atTimes(50, fails), works))
+			h.busy(luck, "example.org.")
+			h.change(1, forSuffix(".org.", atTimes(50, fails), fails))
+			found = h.busy(1, "example.org.")
 		}
-		if late := found[0].Since.Sub(began); late.Abs() > 2*time.Second {
-			t.Errorf("it dates from %v after the fault", late)
+		if len(found) != 1 || found[0].Since.Sub(began).Abs() > time.Second {
+			t.Errorf("the fault began at %v: %+v", began, found)
 		}
 	})
 }
