@@ -99,11 +99,11 @@ var (
 		Reason: "{upstream} responds over UDP, but not over TCP",
 		Remedy: "Check that TCP to that address and port is allowed, on that server and on the way to it.",
 	})
-	UpstreamLostNames = Define[LostSample](Row{
+	UpstreamLostNames = Define[Upstream](Row{
 		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "names that {upstream} has resolved for {host} have lost their addresses",
-		Reason: "one is {name}, and the latest forwarded queries have got none either",
-		Remedy: "Ask that server for that name with dig. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
+		Reason: "it was asked again for some of them, after forwarded queries had got no address either",
+		Remedy: "Ask that server with dig for a name that should exist. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
 			"If the names are gone on purpose, this ends with the next address, or a minute after the last such response has expired.",
 	})
 	NamesLost = Define[LostNames](Row{
@@ -455,6 +455,3 @@ type (
 )
 
 const lookAtUpstream = "Look at the log of that server, and at its own way to other DNS servers."
-
-// LostSample is one of the names for which an upstream has had an address, and has none now.
-type LostSample struct{ Upstream, Name string }

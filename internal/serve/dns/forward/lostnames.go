@@ -3,7 +3,6 @@ package forward
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -16,6 +15,7 @@ import (
 // of those in a row, the upstream is asked again for samples: names that have had an address.
 //
 // The samples are the names whose TTLs end last. Those are meant to stay, and clients may still get them from a cache.
+// Clients have chosen them, so no report shows them.
 
 const (
 	// sampleCount is how many samples have to be lost. Single names do get deleted.
@@ -159,7 +159,7 @@ func (f *Forwarder) testSamples(g *group, now int64, o *outbox) (all []problem.P
 			f.sendTest(u, &s.key, g, now, o)
 		}
 		if l.areAllLost(now) {
-			p := problem.UpstreamLostNames.With(problem.LostSample{Upstream: u.String(), Name: strings.TrimSuffix(l.samples[0].key.text(), ".")})
+			p := problem.UpstreamLostNames.With(problem.Upstream{Upstream: u.String()})
 			p.Since = f.epoch.Add(time.Duration(l.misses.since))
 			all = append(all, p)
 		}

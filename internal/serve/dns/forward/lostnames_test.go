@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -34,8 +35,8 @@ func TestUpstreamLosesNames(t *testing.T) {
 				if len(found) < 18 {
 					t.Fatalf("a problem in only %d of 20 s", len(found))
 				}
-				if text := found[0].Words("srv1", "").Text(); !strings.Contains(text, "10.0.0.1:53") || !strings.Contains(text, ".example.org") {
-					t.Error(text)
+				if all := fmt.Sprint(found[0].Arguments); !strings.Contains(all, "10.0.0.1:53") || strings.Contains(all, "example.org") {
+					t.Errorf("want the upstream, and no name of a client: %s", all)
 				}
 				h.change(1, works)
 				time.Sleep(sampleTestInterval)

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -94,6 +95,24 @@ func TestLossWithoutClients(t *testing.T) {
 		}
 		if t.Logf("down in %d of %d looks", down, looks); down > looks/100 {
 			t.Error("that is over one in a hundred")
+		}
+	})
+}
+
+// TestDeadUpstreamGetsSingleTests: the copies of a test end once they have confirmed its silence.
+func TestDeadUpstreamGetsSingleTests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, silent)
+		queriesOfAMinute := func() int {
+			for range 60 {
+				time.Sleep(time.Second)
+				h.Problems()
+			}
+			return len(strings.Fields(h.queried()))
+		}
+		single := int(time.Minute / downInterval)
+		if first, second := queriesOfAMinute(), queriesOfAMinute(); first <= single || second > single {
+			t.Errorf("%d queries in the first minute, and %d in the second one", first, second)
 		}
 	})
 }
