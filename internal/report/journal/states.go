@@ -297,7 +297,7 @@ func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool 
 	}
 	served := c.changed.Sub(s.tookOver[c.Subject])
 	followsDoubt := before.state == availability.Degraded && c.changed.Sub(before.since) > time.Second
-	return !followsDoubt && (served >= noticing || datesFromEvent && served >= time.Second)
+	return !followsDoubt && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
 }
 
 // noteEnd takes the state of a subject that has ended.

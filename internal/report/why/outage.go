@@ -180,12 +180,20 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	}
 	o.atMost = o.atMost || slices.ContainsFunc(s.tenures, mayHaveEndedIt)
 	wasServed := before.end.isSampled && before.to.After(before.from) // a check has passed while that host served
-	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < time.Second && all[n].goesOnWith(o, s.now) {
+	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < before.unprovenFor() && all[n].goesOnWith(o, s.now) {
 		o.atMost = o.atMost || all[n].atMost || o.from.After(all[n].to) // clients may have been served in between
 		o.from, o.reasons = all[n].from, append(all[n].reasons, o.reasons...)
 		all = all[:n]
 	}
 	return append(all, o)
+}
+
+// unprovenFor returns how long a service has to last to have ended the outage before it.
+func (by service) unprovenFor() time.Duration {
+	if by.end.Code == Dying && by.from.Equal(by.by.from) {
+		return availability.FirstLook
+	}
+	return moment
 }
 
 // resumesLate reports whether a problem that can end late has kept the host from serving before the next service.
