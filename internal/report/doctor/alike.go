@@ -23,7 +23,7 @@ func mergeAlike(faults []*fault) (all []*fault) {
 		key := f.likeness()
 		merged := first[key]
 		if merged == nil {
-			merged = &fault{Problem: f.Problem, hosts: f.hosts, endsOutage: f.endsOutage, isPlanned: f.isPlanned, unheard: f.unheard, endsName: f.endsName, goesFirst: f.goesFirst}
+			merged = &fault{Problem: f.Problem, hosts: f.hosts, endsOutage: f.endsOutage, isPlanned: f.isPlanned, unheard: f.unheard, endsName: f.endsName}
 			first[key] = merged
 			all = append(all, merged)
 		}
@@ -34,7 +34,7 @@ func mergeAlike(faults []*fault) (all []*fault) {
 
 // likeness is equal for faults that differ only in their service, and do the same to it.
 func (f *fault) likeness() string {
-	does := []bool{len(f.down) > 0, len(f.prolonged) > 0, len(f.exposed) > 0, len(f.held) > 0, f.harmsAny(), f.endsOutage, f.unheard, f.endsName, f.goesFirst}
+	does := []bool{len(f.down) > 0, len(f.prolonged) > 0, len(f.exposed) > 0, len(f.held) > 0, f.harmsAny(), f.endsOutage, f.unheard, f.endsName, len(f.misled) > 0}
 	return fmt.Sprintf("%q %v %v", f.Likeness(), f.hosts, does)
 }
 
@@ -49,6 +49,7 @@ func (f *fault) addAlike(other *fault) {
 	f.down = append(f.down, other.down...)
 	f.prolonged = append(f.prolonged, other.prolonged...)
 	f.exposed = append(f.exposed, other.exposed...)
+	f.misled = append(f.misled, other.misled...)
 	f.held = append(f.held, other.held...)
 	f.quorumless = append(f.quorumless, other.quorumless...)
 	f.absorbCauses(other)

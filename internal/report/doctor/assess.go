@@ -164,11 +164,11 @@ type fault struct {
 	quorumless []string
 	// prolonged are the services that are down for another cause, and stay down because of it.
 	prolonged  []string
-	endsOutage bool // its remedy does
-	endsName   bool // it has left its alias without a host
-	isTested   bool // it is the lack of a listener that the client check of its alias tests
-	goesFirst  bool // an exposed service has a ready standby, which a failover would not choose
-	isPlanned  bool // it is a drain that nobody has forgotten
+	endsOutage bool     // its remedy does
+	endsName   bool     // it has left its alias without a host
+	isTested   bool     // it is the lack of a listener that the client check of its alias tests
+	misled     []string // the exposed services that have a ready standby, which a failover would not choose
+	isPlanned  bool     // it is a drain that nobody has forgotten
 	// aliases are the services of a fault that stands for the equal faults of several.
 	aliases []string
 }

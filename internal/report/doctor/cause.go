@@ -23,7 +23,7 @@ func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, i
 	// A host that was still heard during the outage has not begun it by its absence, and its absence hides what it had before.
 	isLate := func(c roster.Candidate) bool { return x.wasLostDuring(outage, c) }
 	late := addresses(s.Select(isLate))
-	faults := suspects(impacts).without(late)
+	faults := suspects(impacts).without(late).withoutSequels()
 
 	active := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Active })
 	if f := cmp.Or(faults.on(addresses(s.Select(s.IsLastActive))), faults.on(addresses(active))); f != nil {
@@ -55,6 +55,16 @@ type suspects []impact
 // without leaves out the faults of some hosts.
 func (all suspects) without(hosts []netip.Addr) suspects {
 	return slices.DeleteFunc(slices.Clone(all), func(i impact) bool { return slices.Contains(hosts, i.effect.host) })
+}
+
+// withoutSequels leaves out the promotions that have failed on a host whose server does not work.
+func (all suspects) withoutSequels() suspects {
+	return slices.DeleteFunc(slices.Clone(all), func(i impact) bool {
+		failsThere := func(other impact) bool {
+			return other.Code == problem.CheckFails.Code && other.effect.host == i.effect.host
+		}
+		return i.Is(problem.PromotionFailed.Row) && slices.ContainsFunc(all, failsThere)
+	})
 }
 
 // failures leaves out what one command ends, such as a drain.

@@ -146,12 +146,8 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 		return f.prolonged[0] + " stays down: ", "", problem.Critical
 	case len(f.prolonged) > 1:
 		return some(f.prolonged) + " stay down: ", "", problem.Critical
-	case f.goesFirst:
-		return "", "so a failover of " + some(f.exposed) + " would lead to a host that is not ready", f.severityOfExposure()
-	case len(f.exposed) == 1:
-		return "", "so " + f.exposed[0] + " has no standby", f.severityOfExposure()
-	case len(f.exposed) > 1:
-		return "", "so " + some(f.exposed) + " have no standby", f.severityOfExposure()
+	case len(f.exposed) > 0:
+		return "", "so " + f.exposure(), f.severityOfExposure()
 	case len(f.quorumless) > 0:
 		return "", "so a failover of " + some(f.quorumless) + " would have no quorum", problem.Warning
 	case f.endsName:
@@ -160,6 +156,21 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 		return "", "so no other host takes over", problem.Warning
 	}
 	return "", "", 0
+}
+
+// exposure returns what the exposed services of a fault lack.
+func (f *fault) exposure() string {
+	var parts []string
+	alone := slices.DeleteFunc(slices.Clone(f.exposed), func(name string) bool { return slices.Contains(f.misled, name) })
+	if len(alone) == 1 {
+		parts = append(parts, alone[0]+" has no standby")
+	} else if len(alone) > 1 {
+		parts = append(parts, some(alone)+" have no standby")
+	}
+	if len(f.misled) > 0 {
+		parts = append(parts, "a failover of "+some(f.misled)+" would lead to a host that is not ready")
+	}
+	return strings.Join(parts, ", and ")
 }
 
 // words returns the texts of a fault. A lost quorum names the state of each missing voter.

@@ -29,6 +29,8 @@ func (x *search) adviseMoves(services []Service) {
 			x.adviseOtherResolver(f, byName, harmAfter)
 		case f.Code == problem.NoBackend.Code:
 			x.adviseOtherListener(f, byName[cmp.Or(f.Alias, f.onlyHarmedService())])
+		case len(standbys) == 0 && f.TryMove:
+			x.adviseDrainedHost(f, byName[f.Alias])
 		case len(standbys) == 0:
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
@@ -64,7 +66,9 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 	}
 	working := slices.DeleteFunc(slices.Clone(standbys), func(c roster.Candidate) bool { return !works(c) })
 	if len(working) == 0 {
-		x.adviseDrainedListener(f, s, s.Select(func(c roster.Candidate) bool { return !c.HasDuty() && works(c) }))
+		if name, commands, found := x.wayBack(s, works); found {
+			f.offerWayOut("A backend passes the check of " + name + ", which is drained. " + commands)
+		}
 		return
 	}
 	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move " + string(shell.Word(s.Name))
@@ -75,19 +79,37 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 	f.offerWayOut(offer)
 }
 
-// adviseDrainedListener offers the way back to a drained host among those whose listener has a backend.
-func (x *search) adviseDrainedListener(f *fault, s roster.Service, working []roster.Candidate) {
-	i := slices.IndexFunc(working, func(c roster.Candidate) bool { return c.Drained || c.AllDrained })
-	if i < 0 || s.Blocked || s.Follows() {
-		return
+// adviseDrainedHost offers the way back to a drained host in an outage that no failover ends, if nothing else is known against it.
+func (x *search) adviseDrainedHost(f *fault, s roster.Service) {
+	isSound := func(c roster.Candidate) bool { return x.isOnlyDrained(c, s) && x.harmOn(c, s) == problem.Harmless }
+	name, commands, found := x.wayBack(s, isSound)
+	subject := availability.OfService(s.Name)
+	hasWayOut := slices.ContainsFunc(x.found, func(other *fault) bool { return other.endsOutage && other.harms(subject) })
+	if found && !hasWayOut && x.standings[subject].State == availability.Down && !x.hasFollowed(f) {
+		f.offerWayOut(name + " is drained. " + commands)
 	}
-	name, alias := x.name(working[i].Address), string(shell.Word(s.Name))
+}
+
+// isOnlyDrained reports whether a host runs, and has no fault but a drain that keeps it from a service.
+func (x *search) isOnlyDrained(c roster.Candidate, s roster.Service) bool {
+	hinders := func(e effect) bool { return e.Effect != 0 && e.host == c.Address && cmp.Or(e.alias, s.Name) == s.Name }
+	return c.IsAlive() && !c.Reserved && !slices.ContainsFunc(x.found, func(f *fault) bool {
+		return f.Code != problem.Drained.Code && slices.ContainsFunc(f.effects, hinders)
+	})
+}
+
+// wayBack returns a drained standby that meets a condition, and how to move the service there.
+func (x *search) wayBack(s roster.Service, meets func(roster.Candidate) bool) (name, commands string, found bool) {
+	drained := s.Select(func(c roster.Candidate) bool { return (c.Drained || c.AllDrained) && !c.HasDuty() && meets(c) })
+	if len(drained) == 0 || s.Blocked || s.Follows() {
+		return "", "", false
+	}
+	name, alias := x.name(drained[0].Address), string(shell.Word(s.Name))
 	undrain := "mrkmctl undrain"
-	if !x.hosts[working[i].Address].AllDrained {
+	if !x.hosts[drained[0].Address].AllDrained {
 		undrain += " " + alias
 	}
-	f.offerWayOut("A backend passes the check of " + name + ", which is drained. To try that host, run there " +
-		undrain + ", then mrkmctl move " + alias + " " + string(shell.Word(name)))
+	return name, "To try that host, run there " + undrain + ", then mrkmctl move " + alias + " " + string(shell.Word(name)), true
 }
 
 // offerWayOut puts what may end an outage before the remedy.

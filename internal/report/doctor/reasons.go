@@ -73,7 +73,7 @@ func isDrainOfActive(f *fault, s Service) bool {
 }
 
 // awaitsFailover reports whether another host would end an outage if it could. None would while the
-// active host passes its check, unless a cloud does not deliver its address or a unit does not run. And none has to while
+// active host passes its check, unless a cloud does not deliver its address or a unit does not last. And none has to while
 // a takeover is under way, unless it is blocked, or one has failed before it.
 func (x *search) awaitsFailover(s Service) bool {
 	isTakingOver := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting && !c.Failed }
@@ -81,7 +81,7 @@ func (x *search) awaitsFailover(s Service) bool {
 		return !slices.ContainsFunc(s.Candidates, isTakingOver) || s.Blocked || x.hasFailedTakeover(s.Name)
 	}
 	return slices.ContainsFunc(x.found, func(f *fault) bool {
-		return f.Alias == s.Name && (f.Code == problem.Undelivered.Code || f.Is(problem.UnitDown.Row))
+		return f.Alias == s.Name && (f.Code == problem.Undelivered.Code || f.Is(problem.UnitDown.Row) || f.Code == problem.UnitKeepsDying.Code)
 	})
 }
 

@@ -160,7 +160,9 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		f.held = append(f.held, s.Name)
 	default:
 		f.exposed = append(f.exposed, s.Name)
-		f.goesFirst = f.goesFirst || skipsReadyStandby(s)
+		if skipsReadyStandby(s) {
+			f.misled = append(f.misled, s.Name)
+		}
 	}
 	return Service{Service: s, State: standing.State, Exposed: true}
 }

@@ -34,7 +34,7 @@ import (
 //	untold HOST …                 it was not asked
 //	voteless HOST …               its daemon runs, and does not vote
 //	own HOST                      it looks
-//	raise HOST CODE key=value…    a problem; peer is a name, since a time of day
+//	raise HOST CODE key=value…    a problem; peer is a name, since a time of day, if the condition of a variant
 //	facts HOST JSON               more facts, or all that an earlier release sends
 func TestStories(t *testing.T) {
 	time.Local = time.UTC
@@ -169,6 +169,9 @@ func (s *story) raise(h *Host, code problem.Code, line string) {
 			if p.Since, err = time.Parse(time.DateTime, "2026-03-01 "+value); err != nil {
 				s.t.Fatalf("%s: %v", line, err)
 			}
+		case "if":
+			variants := row.Variants()
+			p = p.As(variants[slices.IndexFunc(variants, func(v problem.Variant) bool { return v.If == value })].Row)
 		case "at":
 			p.Host = s.host(value).Address
 		default:
