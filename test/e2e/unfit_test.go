@@ -30,7 +30,7 @@ func TestMoveAvoidsStandbyWithoutBackend(t *testing.T) {
 	parallel(t)
 	l, all := clientCheckLabAt(t, "9000", listenerToFirstHost)
 	one, unfit, three := all[0], all[1], all[2]
-	// order gives a command once its dry run shows that the hosts know of each other, and lets a client judge it.
+	// order waits until the dry run of a command has a text, runs it, and lets a client judge it.
 	order := func(command, preview string, active *host) {
 		t.Helper()
 		args := strings.Fields(command)

@@ -23,6 +23,7 @@ import (
 	"murakumo/internal/host/vip"
 	"murakumo/internal/node"
 	"murakumo/internal/node/duty"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/needs"
 )
@@ -124,6 +125,8 @@ type Host struct {
 	// Nearest is how many candidates exchange heartbeats, by its opinion; 0: as in reality. Set it before a start. The first
 	// release exchanges them with all.
 	Nearest int
+	// Listeners are those that it tells other hosts of. They serve nobody. Set them before a start.
+	Listeners []doctor.Listener
 
 	c   *Cluster
 	cfg *config.Config // its file
@@ -384,6 +387,9 @@ func (h *Host) boot() *process {
 	})
 	if err != nil {
 		h.c.t.Fatalf("%s: %v", h.Addr, err)
+	}
+	if h.Listeners != nil {
+		core.Listeners, core.HasDNSPort = func() []doctor.Listener { return slices.Clone(h.Listeners) }, func() bool { return false }
 	}
 	p.Core = core
 	return p
