@@ -57,11 +57,11 @@ func (all suspects) without(hosts []netip.Addr) suspects {
 	return slices.DeleteFunc(slices.Clone(all), func(i impact) bool { return slices.Contains(hosts, i.effect.host) })
 }
 
-// withoutSequels leaves out the promotions that have failed on a host whose server does not work.
+// withoutSequels leaves out the promotions that have failed on a host whose check was failing by then.
 func (all suspects) withoutSequels() suspects {
 	return slices.DeleteFunc(slices.Clone(all), func(i impact) bool {
 		failsThere := func(other impact) bool {
-			return other.Code == problem.CheckFails.Code && other.effect.host == i.effect.host
+			return other.Code == problem.CheckFails.Code && other.effect.host == i.effect.host && other.Since.Sub(i.Since) <= smallDoubt
 		}
 		return i.Is(problem.PromotionFailed.Row) && slices.ContainsFunc(all, failsThere)
 	})

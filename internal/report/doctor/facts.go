@@ -96,7 +96,8 @@ const (
 type Loss struct {
 	Alias string  `json:"alias"`
 	Ago   float64 `json:"ago"`
-	Fault string  `json:"fault,omitempty"`
+	// Fault is empty if the host has lost contact or time: its link, its lease, or the other hosts.
+	Fault string `json:"fault,omitempty"`
 	// Host is the one that died, as the next active host says; otherwise it is the host with this fact.
 	Host netip.Addr `json:"host,omitzero"`
 }

@@ -29,7 +29,7 @@ func (x *search) adviseMoves(services []Service) {
 			x.adviseOtherResolver(f, byName, harmAfter)
 		case f.Code == problem.NoBackend.Code:
 			x.adviseOtherListener(f, byName[cmp.Or(f.Alias, f.onlyHarmedService())])
-		case len(standbys) == 0 && f.TryMove:
+		case len(standbys) == 0 && f.TryMove && f.harms(availability.OfService(f.Alias)):
 			x.adviseDrainedHost(f, byName[f.Alias])
 		case len(standbys) == 0:
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
@@ -66,7 +66,7 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 	}
 	working := slices.DeleteFunc(slices.Clone(standbys), func(c roster.Candidate) bool { return !works(c) })
 	if len(working) == 0 {
-		if name, commands, found := x.wayBack(s, works); found {
+		if name, commands, found := x.wayBack(s, s.Candidates[active].Address, works); found {
 			f.offerWayOut("A backend passes the check of " + name + ", which is drained. " + commands)
 		}
 		return
@@ -77,39 +77,6 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name))
 	}
 	f.offerWayOut(offer)
-}
-
-// adviseDrainedHost offers the way back to a drained host in an outage that no failover ends, if nothing else is known against it.
-func (x *search) adviseDrainedHost(f *fault, s roster.Service) {
-	isSound := func(c roster.Candidate) bool { return x.isOnlyDrained(c, s) && x.harmOn(c, s) == problem.Harmless }
-	name, commands, found := x.wayBack(s, isSound)
-	subject := availability.OfService(s.Name)
-	hasWayOut := slices.ContainsFunc(x.found, func(other *fault) bool { return other.endsOutage && other.harms(subject) })
-	if found && !hasWayOut && x.standings[subject].State == availability.Down && !x.hasFollowed(f) {
-		f.offerWayOut(name + " is drained. " + commands)
-	}
-}
-
-// isOnlyDrained reports whether a host runs, and has no fault but a drain that keeps it from a service.
-func (x *search) isOnlyDrained(c roster.Candidate, s roster.Service) bool {
-	hinders := func(e effect) bool { return e.Effect != 0 && e.host == c.Address && cmp.Or(e.alias, s.Name) == s.Name }
-	return c.IsAlive() && !c.Reserved && !slices.ContainsFunc(x.found, func(f *fault) bool {
-		return f.Code != problem.Drained.Code && slices.ContainsFunc(f.effects, hinders)
-	})
-}
-
-// wayBack returns a drained standby that meets a condition, and how to move the service there.
-func (x *search) wayBack(s roster.Service, meets func(roster.Candidate) bool) (name, commands string, found bool) {
-	drained := s.Select(func(c roster.Candidate) bool { return (c.Drained || c.AllDrained) && !c.HasDuty() && meets(c) })
-	if len(drained) == 0 || s.Blocked || s.Follows() {
-		return "", "", false
-	}
-	name, alias := x.name(drained[0].Address), string(shell.Word(s.Name))
-	undrain := "mrkmctl undrain"
-	if !x.hosts[drained[0].Address].AllDrained {
-		undrain += " " + alias
-	}
-	return name, "To try that host, run there " + undrain + ", then mrkmctl move " + alias + " " + string(shell.Word(name)), true
 }
 
 // offerWayOut puts what may end an outage before the remedy.
@@ -220,5 +187,9 @@ func moveTargets(s roster.Service, from netip.Addr) []roster.Candidate {
 	if active, _ := s.Candidate(from); !active.HasDuty() || s.Blocked || s.Follows() {
 		return nil
 	}
-	return s.Select(func(c roster.Candidate) bool { return c.Role == roster.Standby && c.Readiness == roster.Ready })
+	return s.Select(isReadyStandby)
+}
+
+func isReadyStandby(c roster.Candidate) bool {
+	return c.Role == roster.Standby && c.Readiness == roster.Ready
 }

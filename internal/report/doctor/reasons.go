@@ -73,16 +73,21 @@ func isDrainOfActive(f *fault, s Service) bool {
 }
 
 // awaitsFailover reports whether another host would end an outage if it could. None would while the
-// active host passes its check, unless a cloud does not deliver its address or a unit does not last. And none has to while
-// a takeover is under way, unless it is blocked, or one has failed before it.
+// active host passes its check, unless a cloud does not deliver its address or a unit dies without a ready standby.
+// And none has to while a takeover is under way, unless it is blocked, or one has failed before it.
 func (x *search) awaitsFailover(s Service) bool {
 	isTakingOver := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting && !c.Failed }
 	if !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves) {
 		return !slices.ContainsFunc(s.Candidates, isTakingOver) || s.Blocked || x.hasFailedTakeover(s.Name)
 	}
+	hasStandby := slices.ContainsFunc(s.Candidates, isReadyStandby)
 	return slices.ContainsFunc(x.found, func(f *fault) bool {
-		return f.Alias == s.Name && (f.Code == problem.Undelivered.Code || f.Is(problem.UnitDown.Row) || f.Code == problem.UnitKeepsDying.Code)
+		return f.Alias == s.Name && (f.Code == problem.Undelivered.Code || f.isOfDyingUnit() && !hasStandby)
 	})
+}
+
+func (f *fault) isOfDyingUnit() bool {
+	return f.Is(problem.UnitDown.Row) || f.Code == problem.UnitKeepsDying.Code
 }
 
 // hasFailedTakeover reports whether a host has failed to take over a service during its present outage.

@@ -170,8 +170,11 @@ func (s *story) raise(h *Host, code problem.Code, line string) {
 				s.t.Fatalf("%s: %v", line, err)
 			}
 		case "if":
-			variants := row.Variants()
-			p = p.As(variants[slices.IndexFunc(variants, func(v problem.Variant) bool { return v.If == value })].Row)
+			i := slices.IndexFunc(row.Variants(), func(v problem.Variant) bool { return v.If == value })
+			if i < 0 {
+				s.t.Fatalf("%s: no such variant", line)
+			}
+			p = p.As(row.Variants()[i].Row)
 		case "at":
 			p.Host = s.host(value).Address
 		default:

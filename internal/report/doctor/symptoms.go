@@ -19,18 +19,19 @@ const repairFirst = "First repair what fails at a virtual IP of this service: "
 // referClientChecks makes such a fault a cause of the state of the service, and leaves all advice to it.
 // The finding of the check stays: its port is not known, so it can have another cause, too.
 func (x *search) referClientChecks() {
+	others := slices.DeleteFunc(slices.Clone(x.found), (*fault).isOfClientCheck) // each of 1,000 services can have one
 	for _, check := range x.found {
-		if !slices.Contains(problem.OfClientChecks, check.Code) {
+		if !check.isOfClientCheck() {
 			continue
 		}
-		i := slices.IndexFunc(x.found, func(f *fault) bool {
+		i := slices.IndexFunc(others, func(f *fault) bool {
 			return x.failsAtAddress(f, check) && !f.isLongBefore(check) && !check.isLongBefore(f)
 		})
 		if i < 0 {
-			x.suggestListener(check)
+			x.suggestListener(check, others)
 			continue
 		}
-		cause := x.found[i]
+		cause := others[i]
 		cause.effects = append(cause.effects, effect{host: check.Host, alias: check.Alias, harms: availability.OfService(check.Alias)})
 		check.Remedy, check.TryMove = repairFirst+x.words(cause).Title+".", false
 		check.Faults = slices.Clone(check.Faults)
@@ -40,13 +41,15 @@ func (x *search) referClientChecks() {
 	}
 }
 
+func (f *fault) isOfClientCheck() bool { return slices.Contains(problem.OfClientChecks, f.Code) }
+
 // suggestListener begins the advice of a check with a listener that has gone down with it, and may be meant for its
 // address. That proves no cause. But no move is advised to hosts on which that listener is down, too.
-func (x *search) suggestListener(check *fault) {
+func (x *search) suggestListener(check *fault, others []*fault) {
 	isDown := func(name string, host netip.Addr) bool {
 		return x.standings[availability.OfListener(name, host)].State == availability.Down
 	}
-	i := slices.IndexFunc(x.found, func(f *fault) bool {
+	i := slices.IndexFunc(others, func(f *fault) bool {
 		name := f.Arguments["listener"]
 		return f.mayBeForAnyService() && isDown(name, check.Host) && f.harms(availability.OfListener(name, check.Host)) &&
 			!f.isLongBefore(check) && !check.isLongBefore(f)
@@ -54,7 +57,7 @@ func (x *search) suggestListener(check *fault) {
 	if i < 0 {
 		return
 	}
-	name := x.found[i].Arguments["listener"]
+	name := others[i].Arguments["listener"]
 	hint := "The listener " + name + " is down on {host}, too. If it is meant to serve {alias}, repair it first: mrkmctl why " + string(shell.Word(name)) + "."
 	check.Remedy, check.Besides = hint+" "+check.Remedy, strings.TrimSpace(hint+" "+check.Besides)
 	mayHelp := func(c roster.Candidate) bool { return !isDown(name, c.Address) }

@@ -90,7 +90,7 @@ func TestResolverBehindClientCheck(t *testing.T) {
 func TestLowerBoundOfOutage(t *testing.T) {
 	web := availability.OfService("web")
 	up := availability.Standing{Subject: web, State: availability.Up}
-	for tookOver, from := range map[int]int64{13: 25, 25: 30} {
+	for tookOver, from := range map[int]int64{13: 25, 24: 30, 25: 30} {
 		var s States
 		s.Update(lookAt(1, up, 0))
 		takeover := lookAt(tookOver, up, 0)

@@ -1,0 +1,55 @@
+package doctor
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
+)
+
+// This file advises a drained host in an outage that causes no failover. There, undrain alone changes nothing.
+
+// adviseDrainedHost offers one for a fault of the active host, unless the outage has begun on another host.
+func (x *search) adviseDrainedHost(f *fault, s roster.Service) {
+	subject := availability.OfService(s.Name)
+	if active, _ := s.Candidate(f.Host); !active.HasDuty() || x.standings[subject].State != availability.Down {
+		return
+	}
+	name, commands, found := x.wayBack(s, f.Host, func(c roster.Candidate) bool { return x.isOnlyDrained(c, s) })
+	isWayOut := func(other *fault) bool { return other.endsOutage && other.harms(subject) }
+	if found && !slices.ContainsFunc(x.found, isWayOut) && !x.hasFollowed(f) {
+		f.offerWayOut(name + " is drained. " + commands)
+	}
+}
+
+// isOnlyDrained reports whether a host has told its problems, and only a drain among them concerns a service.
+func (x *search) isOnlyDrained(c roster.Candidate, s roster.Service) bool {
+	if !c.IsAlive() || c.Reserved || x.hosts[c.Address].Untold != nil || x.harmOn(c, s) != problem.Harmless {
+		return false
+	}
+	hinders := func(e effect) bool { return e.Effect != 0 && e.host == c.Address && cmp.Or(e.alias, s.Name) == s.Name }
+	return !slices.ContainsFunc(x.found, func(f *fault) bool {
+		isWarning := f.Host == c.Address && f.Alias == s.Name && f.Severity >= problem.Warning
+		return f.Code != problem.Drained.Code && (isWarning || slices.ContainsFunc(f.effects, hinders))
+	})
+}
+
+// wayBack returns a drained standby that meets a condition, and how to move a service there from its active host.
+func (x *search) wayBack(s roster.Service, active netip.Addr, meets func(roster.Candidate) bool) (name, commands string, found bool) {
+	drained := s.Select(func(c roster.Candidate) bool { return (c.Drained || c.AllDrained) && !c.HasDuty() && meets(c) })
+	if len(drained) == 0 || s.Blocked || s.Follows() {
+		return "", "", false
+	}
+	name, commands = x.name(drained[0].Address), "To try that host, run there mrkmctl undrain"
+	if !x.hosts[drained[0].Address].AllDrained {
+		commands += " " + string(shell.Word(s.Name))
+	}
+	if x.preempts(active, s.Name) {
+		return name, commands + ", then on " + x.name(active) + ": mrkmctl drain " + string(shell.Word(s.Name)), true
+	}
+	return name, commands + ", then mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name)), true
+}
