@@ -193,6 +193,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 	case <-ctx.Done():
 	}
 	r.Heard = c.Peers.Heard(since)
+	c.measuredAt.Store(&begin)
 	if ctx.Err() == nil { // otherwise nothing was proved
 		found := r.Measured(cfg.Gossip.Port, directory)
 		if !c.Simulated && machine.LinkProblem(c.View().Self()) != "" { // that says nothing about paths, and would outlast the repair
@@ -200,7 +201,6 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 		}
 		c.measured.Replace(found)
 	}
-	c.measuredAt.Store(&begin)
 	c.addFacts(&r)
 	r.Databases = examined
 	return &r
@@ -211,11 +211,18 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 func (c *Commands) measuredProblems() []problem.Problem {
 	return slices.DeleteFunc(c.measured.Problems(), func(p problem.Problem) bool {
 		gone := p.Spread == problem.Path && p.Code != problem.NoRoute.Code && !roster.HostOf(c.View(), p.Peers[0], nil).IsAlive()
-		if gone {
+		if gone = gone || c.wasSilent(p); gone {
 			c.measured.Clear(p)
 		}
 		return gone
 	})
+}
+
+// wasSilent reports whether a measurement has got no response from a host whose heartbeats have returned since it began.
+func (c *Commands) wasSilent(p problem.Problem) bool {
+	began := c.measuredAt.Load()
+	gotNothing := p.Code == problem.Unheard.Code || p.Code == problem.Deaf.Code
+	return gotNothing && began != nil && c.Gossip.Life(p.Peers[0]).Since.After(*began)
 }
 
 // retestPaths forgets the faults of paths that work again. The next measurement is up to 45 s away.

@@ -188,3 +188,21 @@ func TestPowerFlickers(t *testing.T) {
 		}
 	})
 }
+
+// TestMeasuredDuringStandstill: a host that gave no response has no fault of its path once it is heard again.
+func TestMeasuredDuringStandstill(t *testing.T) {
+	for pause := 7 * time.Second; pause < 10*time.Second; pause += time.Second {
+		oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+			witness, back := c.Hosts[0], time.Now().Add(pause)
+			c.Net.Pause(c.Hosts[2].Addr, pause)
+			if _, err := witness.Core().Doctor(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Until(back) + 500*time.Millisecond)
+			for _, f := range witness.Core().Problems(t.Context()) {
+				wantWords(t, f.Text, "!do not arrive")
+			}
+			return witness
+		})
+	}
+}
