@@ -160,7 +160,7 @@ type Entry struct {
 	Late bool `json:"late,omitempty"`
 	// Early reports that clients may have been served in the first seconds of this State.
 	Early bool `json:"early,omitempty"`
-	// Manner is that of this Trouble, or of the cause of this State; see [problem.Problem].
+	// Manner is that of this Trouble, or of the cause of this State; see [problem.Problem]. For a client check, it stands for the error.
 	Manner string `json:"manner,omitempty"`
 	// Unnoticed is for how many seconds it had lasted at most: since the last good check, the last heartbeat of Peer or the node of Cause, or the loss
 	// of the network link of clients.

@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"net/netip"
 	"slices"
@@ -346,9 +347,18 @@ func changeTo(s availability.Standing, look Look) change {
 	}
 	if slices.Contains(problem.OfClientChecks, c.cause.Code) {
 		c.byResolver = slices.ContainsFunc(s.Causes, func(i int) bool { return availability.IsOfResolver(look.Problems[i]) })
+		c.cause.Manner = mannerOfError(c.cause.Arguments["detail"])
 	}
 	c.code, c.peers, c.manner = c.cause.Code, fmt.Sprint(c.cause.Peers), c.cause.Manner
 	return c
+}
+
+// mannerOfError returns a short word that is equal for errors that count as one, or "" without an error.
+func mannerOfError(text string) string {
+	if text == "" {
+		return ""
+	}
+	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(ErrorKey(text))))
 }
 
 // newFailure returns when the check of a service succeeded last, if its failure has just left the service without a host.
@@ -384,6 +394,7 @@ func (s *States) cutOff(standing availability.Standing, look Look) (since time.T
 // reaches back: it would erase what a look has seen. Only a vacancy can be disproved, by client checks.
 // Its beginning can lie before a degraded time, which says only that clients may have been served.
 // Another cause of a degraded time dates from its look: its text can be younger than its problem.
+// Another cause of an outage dates from its own beginning, so that it does not erase the one before.
 // A problem that returns with its old beginning does not reach back across the time in which the subject was up.
 func (s *States) date(standing availability.Standing, cause problem.Problem, look Look) time.Time {
 	before, now := s.latest[standing.Subject], look.Time
@@ -397,6 +408,9 @@ func (s *States) date(standing availability.Standing, cause problem.Problem, loo
 	first := before.changed
 	if standing.State == availability.Down {
 		first = before.backTo
+	}
+	if before.state == availability.Down && before.code != "" && cause.Since.After(first) {
+		first = cause.Since
 	}
 	return slices.MaxFunc([]time.Time{standing.Since, first, s.clientsSince(standing.Subject, cause)}, time.Time.Compare)
 }
@@ -417,6 +431,8 @@ func entriesOf(changes []change, look Look) (all []Entry) {
 		like := likeness{condition: c.condition, kind: c.Kind, seconds: int(look.Time.Sub(c.changed).Seconds())}
 		if len(changes) <= manyChanges {
 			like.cause = c.cause.Key()
+		} else if slices.Contains(problem.OfClientChecks, c.code) { // each service can have another error
+			like.manner = ""
 		}
 		if _, found := places[like]; !found {
 			places[like] = len(all)

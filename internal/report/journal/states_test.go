@@ -225,3 +225,32 @@ func TestListenersAtVirtualIPThatHasLeft(t *testing.T) {
 		t.Errorf("the journal has %q", states)
 	}
 }
+
+func unreached(alias, detail string, since int) problem.Problem {
+	return problem.Unreached.With(problem.Tests{Alias: alias, Detail: detail, Since: time.Unix(int64(since), 0)})
+}
+
+// TestSecondCauseOfOutage: it does not reach back over the first one.
+func TestSecondCauseOfOutage(t *testing.T) {
+	var s States
+	down := availability.Standing{Subject: availability.OfService("web"), State: availability.Down}
+	first, second := unreached("web", "status 500", 10), problem.UnitDown.With(problem.Unit{Alias: "web", Since: time.Unix(20, 0)})
+	s.Update(lookAt(12, down, 10, first))
+	if got := s.Update(lookAt(21, down, 10, second, first)); len(got) != 1 || got[0].Unnoticed != 1 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// TestManyClientChecksFail: they share an entry, although each error has another path.
+func TestManyClientChecksFail(t *testing.T) {
+	look := lookAt(12, availability.Standing{}, 10)
+	look.Standings = nil
+	for i := range 2 * manyChanges {
+		name := string(rune('a' + i))
+		look.Problems = append(look.Problems, unreached(name, "GET /"+name+": refused", 10))
+		look.Standings = append(look.Standings, availability.Standing{Subject: availability.OfService(name), State: availability.Down, Causes: []int{i}})
+	}
+	if got := new(States).Update(look); len(got) != 1 {
+		t.Errorf("%d entries", len(got))
+	}
+}

@@ -148,7 +148,7 @@ func (in *Incident) add(reasons ...Reason) {
 			in.Reasons[i].again = r.again
 		case i >= 0 && r.Time.Equal(in.Reasons[i].until): // it goes on in the next record
 			in.Reasons[i].until = latest(r.Time, r.until)
-		case i < 0 && len(in.Reasons) < maxReasons:
+		case i < 0 && len(in.Reasons) < maxReasons && len(selected(in.Reasons, r.differsInManner)) < maxManners:
 			in.Reasons = append(in.Reasons, r)
 		}
 	}

@@ -313,6 +313,15 @@ func (r Reason) isLike(o Reason) bool {
 	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && r.From == o.From && (!detailCounts || r.Detail == o.Detail)
 }
 
+// maxManners is how many manners of one problem an incident has. An error can have another identifier each time.
+const maxManners = 3
+
+func (r Reason) differsInManner(o Reason) bool {
+	differs := r.manner != o.manner
+	o.manner = r.manner
+	return differs && r.isLike(o)
+}
+
 // checkSettings are the settings of an alias on which the result of its health check depends.
 var checkSettings = []string{"check", "follow", "script", "command", "ttl", "interval", "timeout", "healthy", "unhealthy", "postgres", "mysql", "redis", "program"}
 
