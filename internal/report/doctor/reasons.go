@@ -80,7 +80,8 @@ func (x *search) awaitsFailover(s Service) bool {
 	if !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves) {
 		return !slices.ContainsFunc(s.Candidates, isTakingOver) || s.Blocked || x.hasFailedTakeover(s.Name)
 	}
-	hasStandby := slices.ContainsFunc(s.Candidates, isReadyStandby)
+	isFrozen := slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return c.Frozen })
+	hasStandby := slices.ContainsFunc(s.Candidates, isReadyStandby) && s.Quorum.Holds() && !s.Blocked && !isFrozen
 	return slices.ContainsFunc(x.found, func(f *fault) bool {
 		return f.Alias == s.Name && (f.Code == problem.Undelivered.Code || f.isOfDyingUnit() && !hasStandby)
 	})

@@ -19,7 +19,7 @@ func (x *search) adviseDrainedHost(f *fault, s roster.Service) {
 	if active, _ := s.Candidate(f.Host); !active.HasDuty() || x.standings[subject].State != availability.Down {
 		return
 	}
-	name, commands, found := x.wayBack(s, f.Host, func(c roster.Candidate) bool { return x.isOnlyDrained(c, s) })
+	name, commands, found := x.wayBack(s, f.Host, func(c roster.Candidate) bool { return x.harmOn(c, s) == problem.Harmless })
 	isWayOut := func(other *fault) bool { return other.endsOutage && other.harms(subject) }
 	if found && !slices.ContainsFunc(x.found, isWayOut) && !x.hasFollowed(f) {
 		f.offerWayOut(name + " is drained. " + commands)
@@ -28,19 +28,21 @@ func (x *search) adviseDrainedHost(f *fault, s roster.Service) {
 
 // isOnlyDrained reports whether a host has told its problems, and only a drain among them concerns a service.
 func (x *search) isOnlyDrained(c roster.Candidate, s roster.Service) bool {
-	if !c.IsAlive() || c.Reserved || x.hosts[c.Address].Untold != nil || x.harmOn(c, s) != problem.Harmless {
+	if !c.IsAlive() || c.Reserved || x.hosts[c.Address].Untold != nil {
 		return false
 	}
 	hinders := func(e effect) bool { return e.Effect != 0 && e.host == c.Address && cmp.Or(e.alias, s.Name) == s.Name }
 	return !slices.ContainsFunc(x.found, func(f *fault) bool {
-		isWarning := f.Host == c.Address && f.Alias == s.Name && f.Severity >= problem.Warning
+		isWarning := slices.Contains(f.hosts, c.Address) && f.Alias == s.Name && f.Severity >= problem.Warning && f.Harm() == problem.Harmless // callers weigh the others
 		return f.Code != problem.Drained.Code && (isWarning || slices.ContainsFunc(f.effects, hinders))
 	})
 }
 
-// wayBack returns a drained standby that meets a condition, and how to move a service there from its active host.
+// wayBack returns a standby that is only drained and meets a condition, and how to move a service there from its active host.
 func (x *search) wayBack(s roster.Service, active netip.Addr, meets func(roster.Candidate) bool) (name, commands string, found bool) {
-	drained := s.Select(func(c roster.Candidate) bool { return (c.Drained || c.AllDrained) && !c.HasDuty() && meets(c) })
+	drained := s.Select(func(c roster.Candidate) bool {
+		return (c.Drained || c.AllDrained) && !c.HasDuty() && meets(c) && x.isOnlyDrained(c, s)
+	})
 	if len(drained) == 0 || s.Blocked || s.Follows() {
 		return "", "", false
 	}
@@ -49,7 +51,10 @@ func (x *search) wayBack(s roster.Service, active netip.Addr, meets func(roster.
 		commands += " " + string(shell.Word(s.Name))
 	}
 	if x.preempts(active, s.Name) {
-		return name, commands + ", then on " + x.name(active) + ": mrkmctl drain " + string(shell.Word(s.Name)), true
+		commands += ", then on " + x.name(active) + ": mrkmctl drain " + string(shell.Word(s.Name))
+		if len(moveTargets(s, active)) == 0 { // otherwise the drain can choose another host
+			return name, commands, true
+		}
 	}
 	return name, commands + ", then mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name)), true
 }
