@@ -31,7 +31,7 @@ type Problem struct {
 	// Run names the run of a server in which it was found; "": it is about none. It stays on its host.
 	Run string `json:"-"`
 	// Manner is a word or a few for how the backends of a listener fail, what a unit that is down does, or which
-	// upstreams fail. Unlike errors, it changes only with the fault. It stays on its host.
+	// upstreams fail. The journal gets another entry when it changes. It stays on its host.
 	Manner string `json:"-"`
 }
 

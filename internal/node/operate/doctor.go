@@ -193,7 +193,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 	case <-ctx.Done():
 	}
 	r.Heard = c.Peers.Heard(since)
-	c.measuredAt.Store(&begin)
+	c.measuredAt.Store(&begin) // before the problems, which wasSilent compares with it
 	if ctx.Err() == nil { // otherwise nothing was proved
 		found := r.Measured(cfg.Gossip.Port, directory)
 		if !c.Simulated && machine.LinkProblem(c.View().Self()) != "" { // that says nothing about paths, and would outlast the repair
@@ -207,14 +207,15 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 }
 
 // measuredProblems returns what the last measurement has found, and forgets the paths to hosts that
-// are no longer alive: no packets of a dead host get lost, and it is not heard.
+// are no longer alive, or were silent then: no packets of a dead host get lost, and it is not heard.
 func (c *Commands) measuredProblems() []problem.Problem {
 	return slices.DeleteFunc(c.measured.Problems(), func(p problem.Problem) bool {
 		gone := p.Spread == problem.Path && p.Code != problem.NoRoute.Code && !roster.HostOf(c.View(), p.Peers[0], nil).IsAlive()
-		if gone = gone || c.wasSilent(p); gone {
+		isOutdated := gone || c.wasSilent(p)
+		if isOutdated {
 			c.measured.Clear(p)
 		}
-		return gone
+		return isOutdated
 	})
 }
 

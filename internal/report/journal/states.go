@@ -3,7 +3,6 @@ package journal
 import (
 	"cmp"
 	"fmt"
-	"hash/crc32"
 	"maps"
 	"net/netip"
 	"slices"
@@ -134,6 +133,7 @@ func (s *States) Update(look Look) []Entry {
 	if s.first.IsZero() {
 		s.first = look.Time
 	}
+	look.Problems = withErrorManners(look.Problems)
 	s.noteDuties(look)
 	var changes []change
 	next := make(map[availability.Subject]noted, len(look.Standings))
@@ -347,18 +347,9 @@ func changeTo(s availability.Standing, look Look) change {
 	}
 	if slices.Contains(problem.OfClientChecks, c.cause.Code) {
 		c.byResolver = slices.ContainsFunc(s.Causes, func(i int) bool { return availability.IsOfResolver(look.Problems[i]) })
-		c.cause.Manner = mannerOfError(c.cause.Arguments["detail"])
 	}
 	c.code, c.peers, c.manner = c.cause.Code, fmt.Sprint(c.cause.Peers), c.cause.Manner
 	return c
-}
-
-// mannerOfError returns a short word that is equal for errors that count as one, or "" without an error.
-func mannerOfError(text string) string {
-	if text == "" {
-		return ""
-	}
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(ErrorKey(text))))
 }
 
 // newFailure returns when the check of a service succeeded last, if its failure has just left the service without a host.
@@ -431,8 +422,6 @@ func entriesOf(changes []change, look Look) (all []Entry) {
 		like := likeness{condition: c.condition, kind: c.Kind, seconds: int(look.Time.Sub(c.changed).Seconds())}
 		if len(changes) <= manyChanges {
 			like.cause = c.cause.Key()
-		} else if slices.Contains(problem.OfClientChecks, c.code) { // each service can have another error
-			like.manner = ""
 		}
 		if _, found := places[like]; !found {
 			places[like] = len(all)

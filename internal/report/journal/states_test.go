@@ -241,16 +241,21 @@ func TestSecondCauseOfOutage(t *testing.T) {
 	}
 }
 
-// TestManyClientChecksFail: they share an entry, although each error has another path.
+// TestManyClientChecksFail: they share one entry, although their errors differ and change.
 func TestManyClientChecksFail(t *testing.T) {
-	look := lookAt(12, availability.Standing{}, 10)
-	look.Standings = nil
-	for i := range 2 * manyChanges {
-		name := string(rune('a' + i))
-		look.Problems = append(look.Problems, unreached(name, "GET /"+name+": refused", 10))
-		look.Standings = append(look.Standings, availability.Standing{Subject: availability.OfService(name), State: availability.Down, Causes: []int{i}})
+	var s States
+	entries := 0
+	for second := 10; second < 100; second++ {
+		look := lookAt(second, availability.Standing{}, 10)
+		look.Standings = nil
+		for i := range 2 * manyChanges {
+			name := fmt.Sprint("web", i)
+			look.Problems = append(look.Problems, unreached(name, fmt.Sprint("status ", 500+(second+i)%3), 10))
+			look.Standings = append(look.Standings, availability.Standing{Subject: availability.OfService(name), State: availability.Down, Causes: []int{i}})
+		}
+		entries += len(s.Update(look))
 	}
-	if got := new(States).Update(look); len(got) != 1 {
-		t.Errorf("%d entries", len(got))
+	if entries != 1 {
+		t.Errorf("%d entries", entries)
 	}
 }

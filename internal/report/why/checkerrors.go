@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
 
@@ -118,4 +119,37 @@ func (s *story) secondError(o *outage) *Event {
 		}
 	}
 	return nil
+}
+
+// maxErrors is how many errors of a client check at one host an outage has. Each can have another identifier.
+const maxErrors = 3
+
+func (r Reason) isClientError() bool { return r.problem == string(problem.Unreached.Code) }
+
+// withFewErrors keeps of the errors of a client check at each host the first one, and those that have lasted longest.
+func withFewErrors(reasons []Reason) []Reason {
+	reasons = withErrorsOnce(reasons)
+	return selected(reasons, func(r Reason) bool {
+		if !r.isClientError() {
+			return true
+		}
+		errs := selected(reasons, func(o Reason) bool { return o.isClientError() && o.Node == r.Node })
+		slices.SortStableFunc(errs[1:], func(a, b Reason) int { return cmp.Compare(b.lapsed(), a.lapsed()) })
+		return slices.IndexFunc(errs, r.isLike) < maxErrors
+	})
+}
+
+// withErrorsOnce makes one reason of an error of a client check that has returned.
+func withErrorsOnce(reasons []Reason) (all []Reason) {
+	for _, r := range reasons {
+		switch i := slices.IndexFunc(all, r.isLike); {
+		case i < 0 || !r.isClientError():
+			all = append(all, r)
+		case r.Time.Equal(all[i].until):
+			all[i].until = r.until
+		default:
+			all[i].returnedFor += r.lapsed()
+		}
+	}
+	return all
 }

@@ -62,7 +62,7 @@ type Incident struct {
 	// isStranded reports that no failover ended the outage in the usual time.
 	isStranded bool
 	cachedFor  time.Duration // see [story.cachedFor]
-	// repeated has by the index of a reason the seconds of the later outages that it has begun.
+	// repeated has by the index of a reason its seconds of the later outages.
 	repeated map[int]float64
 }
 
@@ -148,7 +148,7 @@ func (in *Incident) add(reasons ...Reason) {
 			in.Reasons[i].again = r.again
 		case i >= 0 && r.Time.Equal(in.Reasons[i].until): // it goes on in the next record
 			in.Reasons[i].until = latest(r.Time, r.until)
-		case i < 0 && len(in.Reasons) < maxReasons && len(selected(in.Reasons, r.differsInManner)) < maxManners:
+		case i < 0 && len(in.Reasons) < maxReasons:
 			in.Reasons = append(in.Reasons, r)
 		}
 	}
@@ -156,7 +156,7 @@ func (in *Incident) add(reasons ...Reason) {
 
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	delays := s.detailed(o, s.delays(o))
-	in := s.newIncident(o.span, slices.Concat(s.withLaterErrors(o), s.departures(o), delays, s.heldBack(o))...)
+	in := s.newIncident(o.span, slices.Concat(withFewErrors(s.withLaterErrors(o)), s.departures(o), delays, s.heldBack(o))...)
 	for _, part := range o.unseen {
 		in.Again = append(in.Again, s.unseenText(part))
 	}
@@ -329,14 +329,25 @@ func (t *timeline) withRepeats(incidents []*Incident) (all []*Incident) {
 		in.Unsure = in.Unsure || next.Unsure
 		in.AtMost = in.AtMost || next.AtMost
 		if next.Out > 0 {
-			in.addRepeat(next.Reasons[0], next.Out)
+			in.addRepeats(next, t.now)
 		}
 		in.add(next.Reasons...)
 	}
 	return all
 }
 
-// addRepeat notes what has begun a later outage. Another error is a reason of its own, also on the same host.
+// addRepeats counts a later outage for what has begun it, without the time of another lapse that has taken most of it.
+func (in *Incident) addRepeats(next *Incident, now time.Time) {
+	i := next.lastingReason(now)
+	if lapsed := min(next.Reasons[i].lapsed().Seconds(), next.Out); i > 0 && lapsed > 0 {
+		in.addRepeat(next.Reasons[0], next.Out-lapsed)
+		in.addRepeat(next.Reasons[i], lapsed)
+	} else {
+		in.addRepeat(next.Reasons[0], next.Out)
+	}
+}
+
+// addRepeat counts seconds of a later outage for a reason. Another error is a reason of its own, also on the same host.
 func (in *Incident) addRepeat(why Reason, out float64) {
 	i := slices.IndexFunc(in.Reasons, func(r Reason) bool { return r.isLike(why) && r.errorKey() == why.errorKey() })
 	if i < 0 && len(in.Reasons) >= maxReasons {
@@ -421,7 +432,7 @@ func (in *Incident) lastingReason(now time.Time) (index int) {
 	}
 	longest := in.length(now) / 2
 	for i, r := range in.Reasons {
-		if length := r.extent().within(in.span).length(now); length > longest {
+		if length := r.extent().within(in.span).length(now) + r.returnedFor; length > longest {
 			index, longest = i, length
 		}
 	}

@@ -40,6 +40,8 @@ type Reason struct {
 	again  string // whether it can happen again
 	// until is the end of the lapse in which it kept a host from serving. It is zero for what only began an outage.
 	until time.Time
+	// returnedFor is for how long the same error of a client check has returned later in the outage.
+	returnedFor time.Duration
 	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
 	// the outage, or its check had no result yet.
 	isRecovery bool
@@ -306,20 +308,11 @@ func (s *story) firstAfter(r Reason, is func(*Event) bool) *Event {
 
 // isLike reports whether two reasons differ only in their times and details.
 func (r Reason) isLike(o Reason) bool {
-	if r.problem != o.problem || r.manner != o.manner {
+	if r.problem != o.problem || r.manner != o.manner && r.Detail != o.Detail { // earlier releases record no manner
 		return false
 	}
 	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed
 	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && r.From == o.From && (!detailCounts || r.Detail == o.Detail)
-}
-
-// maxManners is how many manners of one problem an incident has. An error can have another identifier each time.
-const maxManners = 3
-
-func (r Reason) differsInManner(o Reason) bool {
-	differs := r.manner != o.manner
-	o.manner = r.manner
-	return differs && r.isLike(o)
 }
 
 // checkSettings are the settings of an alias on which the result of its health check depends.
@@ -364,6 +357,9 @@ func (r Reason) extent() span {
 	}
 	return span{r.Time, latest(r.Time, r.until)}
 }
+
+// lapsed returns for how long a reason has kept a host from serving.
+func (r Reason) lapsed() time.Duration { return max(0, r.until.Sub(r.Time)) + r.returnedFor }
 
 // awaitsReplicas reports whether commits have waited, so that the faults of replicas are reasons, too.
 func (r Reason) awaitsReplicas() bool { return r.problem == string(dbreport.BlockedCode) }

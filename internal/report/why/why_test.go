@@ -340,16 +340,29 @@ func TestShortHistoryNamesLastingCause(t *testing.T) {
 		"moved-to-a-host-that-fails": ": root moved it from db-1 to db-2; for most of the time, the client-check of db fails at db-2: NOSCRIPT\n",
 		"one-fault-outlasts-another": " is down; for most of the time, the health check on web-1 failed: connection refused\n",
 		"backends-fail-in-two-ways":  ": connection refused; for most of the time, it has no backend: timed out\n",
+		"error-with-an-identifier":   "; for most of the time, request z has failed",
 		"lease-without-a-quorum":     "; for most of the time, no failover for ",
 		"database-moved":             ": root moved it from db-1 to db-2\n",
 	} {
-		text, err := os.ReadFile("testdata/past/" + name + ".txt")
-		if err != nil {
-			t.Fatal(err)
-		}
-		story, _, _ := strings.Cut(string(text), "\n\n")
-		if got := Review(parse(t, story).past()).Short(); !strings.Contains(got, want) {
+		if got := reviewOf(t, name).Short(); !strings.Contains(got, want) {
 			t.Errorf("%s lacks %q:\n%s", name, want, got)
 		}
 	}
+}
+
+func TestLastingCauseOfRepeatedOutages(t *testing.T) {
+	if in := reviewOf(t, "second-outage-changes-its-error").Incidents[0]; in.Causes[in.Lasting] != "timeout" {
+		t.Errorf("it is number %d of %q", in.Lasting, in.Causes)
+	}
+}
+
+// reviewOf returns the history of a story in testdata/past.
+func reviewOf(t *testing.T, name string) History {
+	t.Helper()
+	text, err := os.ReadFile("testdata/past/" + name + ".txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	story, _, _ := strings.Cut(string(text), "\n\n")
+	return Review(parse(t, story).past())
 }

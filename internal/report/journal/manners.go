@@ -1,0 +1,25 @@
+package journal
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"murakumo/internal/core/problem"
+)
+
+// withErrorManners gives each client check that all testers fail a checksum of its error as its manner, so that
+// another error gets another entry. It does not if many fail: their errors would flood the journal.
+func withErrorManners(problems []problem.Problem) []problem.Problem {
+	all, failing := slices.Clone(problems), 0
+	for i, p := range all {
+		if text := p.Arguments["detail"]; p.Code == problem.Unreached.Code && text != "" {
+			all[i].Manner = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(ErrorKey(text))))
+			failing++
+		}
+	}
+	if failing > manyChanges {
+		return problems
+	}
+	return all
+}
