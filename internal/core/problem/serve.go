@@ -77,6 +77,10 @@ var (
 		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
 		Remedy: "Look at these servers and the network to them, or correct resolver in the file.",
 	})
+	SuffixFails = NoNamesBelow.If("one of them also has another suffix", Row{
+		Reason: "neither clients nor tests get an answer for these names from {upstreams}",
+		Remedy: "Check resolver in the file, and that those servers have that zone, or may resolve it for this host.",
+	})
 	QueriesFail = Define[FailedQueries](Row{
 		Code: "queries-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "some DNS queries fail on {host}, because {upstreams} answers only at times",

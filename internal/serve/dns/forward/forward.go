@@ -533,6 +533,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	}
 	if fl.control != nil {
 		fl.control.result = resultOfControl(o.response.rcode)
+		fl.control.isUseful = !o.response.isReferral() && !isUnhelpful(o.response.rcode)
 		f.endFlight(fl)
 		return true
 	}

@@ -172,6 +172,7 @@ type group struct {
 	// hedgeShare of a token.
 	hedgeTokens float64
 	outcomes    outcomes
+	suffixTest  suffixTest
 	lostNames   []lostNames // of each upstream
 }
 

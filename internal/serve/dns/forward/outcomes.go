@@ -251,8 +251,9 @@ func (f *Forwarder) signalFailures(g *group, now int64) {
 
 // control is one control query.
 type control struct {
-	sent   int64
-	result controlResult
+	sent     int64
+	result   controlResult
+	isUseful bool // its response would serve a client
 }
 
 type controlResult uint8
@@ -285,12 +286,17 @@ func (f *Forwarder) sendControl(u *upstream, g *group, now int64, o *outbox) {
 	}
 	c.latest = (c.latest + 1) % len(c.ring)
 	c.ring[c.latest] = control{sent: now}
-	if key := u.zoneQuery(); key.n > 0 {
+	if key := u.home.zoneQuery(); key.n > 0 {
 		key.setQuestion(dns.TypeSOA, g.outcomes.failedBits&bitEDNS) // a firewall may drop only queries with EDNS
-		fl := f.newFlight(&key, maphash.Bytes(f.seed, key.bytes()), g, nil, now, 0)
-		fl.order, fl.control = append(fl.order, u), &c.ring[c.latest]
-		f.advance(fl, now, o)
+		f.startControl(&c.ring[c.latest], u, &key, g, o)
 	}
+}
+
+// startControl sends a query whose response only c gets.
+func (f *Forwarder) startControl(c *control, u *upstream, key *queryKey, g *group, o *outbox) {
+	fl := f.newFlight(key, maphash.Bytes(f.seed, key.bytes()), g, nil, c.sent, 0)
+	fl.order, fl.control = append(fl.order, u), c
+	f.advance(fl, c.sent, o)
 }
 
 // controlSummary is what the recent control queries to an upstream have got.

@@ -55,10 +55,10 @@ func (d *doubts) provenSince() int64 {
 	return d.since
 }
 
-// zoneQuery returns the query for the SOA of an upstream's suffix. It is empty if the suffix is invalid.
-func (u *upstream) zoneQuery() (key queryKey) {
+// zoneQuery returns the query for the SOA of the suffix. It is empty if the suffix is invalid.
+func (g *group) zoneQuery() (key queryKey) {
 	var packed [wire.MaxName + 1]byte
-	if n, err := dns.PackDomainName(dns.Fqdn(u.home.suffix), packed[:], 0, nil, false); err == nil {
+	if n, err := dns.PackDomainName(dns.Fqdn(g.suffix), packed[:], 0, nil, false); err == nil {
 		key.setName(packed[:n])
 		key.setQuestion(dns.TypeSOA, 0)
 	}
@@ -98,7 +98,7 @@ func (f *Forwarder) recordRejection(fl *flight, u *upstream, response string, no
 	if u.doubts.rejected = true; !fl.isTest {
 		return
 	}
-	zone := u.zoneQuery()
+	zone := u.home.zoneQuery()
 	isZone, isKnown := bytes.Equal(fl.key.bytes(), zone.bytes()), bytes.Equal(fl.key.bytes(), u.answered.bytes())
 	switch {
 	case isZone && (isKnown || again): // otherwise it has answered a client meanwhile
@@ -186,6 +186,7 @@ func (f *Forwarder) Unresolved(r *Routes) (all []problem.Problem) {
 	for _, u := range f.Stats(nil).Upstreams {
 		byName[u.Upstream] = u
 	}
+	anyUp := false
 	for _, g := range groups {
 		suffix := problem.Suffix{Names: "names below " + g.suffix}
 		if g.suffix == "" {
@@ -195,13 +196,17 @@ func (f *Forwarder) Unresolved(r *Routes) (all []problem.Problem) {
 		for _, u := range g.upstreams {
 			suffix.Upstreams, upstreams = append(suffix.Upstreams, u.String()), append(upstreams, byName[u.String()])
 		}
-		if !slices.ContainsFunc(upstreams, func(u UpstreamStats) bool { return u.Up }) {
-			p := problem.NoNamesBelow.With(suffix).InManner(strings.Join(suffix.Upstreams, " "))
-			p.Since = f.allFailSince(upstreams)
-			all = append(all, p)
+		row, since := problem.NoNamesBelow, f.allFailSince(upstreams)
+		if slices.ContainsFunc(upstreams, func(u UpstreamStats) bool { return u.Up }) {
+			if anyUp, row, since = true, problem.SuffixFails, f.suffixFailsSince(g); since.IsZero() {
+				continue
+			}
 		}
+		p := row.With(suffix).InManner(strings.Join(suffix.Upstreams, " "))
+		p.Since = since
+		all = append(all, p)
 	}
-	if len(all) == len(groups) {
+	if !anyUp {
 		return nil
 	}
 	return all

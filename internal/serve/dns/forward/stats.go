@@ -150,7 +150,7 @@ func (f *Forwarder) test(u *upstream, now int64, o *outbox) {
 		return
 	}
 	if u.answered.n == 0 {
-		u.answered = u.zoneQuery()
+		u.answered = u.home.zoneQuery()
 	}
 	f.probeKnownQuery(u, u.home, now, o)
 }
