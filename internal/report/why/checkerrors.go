@@ -2,6 +2,7 @@ package why
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -129,14 +130,13 @@ func (r Reason) isClientError() bool { return r.problem == string(problem.Unreac
 // withFewErrors keeps of the errors of a client check at each host the first one, and those that have lasted longest.
 func withFewErrors(reasons []Reason) []Reason {
 	reasons = withErrorsOnce(reasons)
-	return selected(reasons, func(r Reason) bool {
-		if !r.isClientError() {
-			return true
-		}
-		errs := selected(reasons, func(o Reason) bool { return o.isClientError() && o.Node == r.Node })
+	kept := map[netip.Addr][]Reason{}
+	for _, r := range selected(reasons, Reason.isClientError) {
+		errs := append(kept[r.Node], r)
 		slices.SortStableFunc(errs[1:], func(a, b Reason) int { return cmp.Compare(b.lapsed(), a.lapsed()) })
-		return slices.IndexFunc(errs, r.isLike) < maxErrors
-	})
+		kept[r.Node] = errs[:min(len(errs), maxErrors)]
+	}
+	return selected(reasons, func(r Reason) bool { return !r.isClientError() || slices.ContainsFunc(kept[r.Node], r.isLike) })
 }
 
 // withErrorsOnce makes one reason of an error of a client check that has returned.

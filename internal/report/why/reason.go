@@ -308,7 +308,7 @@ func (s *story) firstAfter(r Reason, is func(*Event) bool) *Event {
 
 // isLike reports whether two reasons differ only in their times and details.
 func (r Reason) isLike(o Reason) bool {
-	if r.problem != o.problem || r.manner != o.manner && r.Detail != o.Detail { // earlier releases record no manner
+	if r.problem != o.problem || r.manner != o.manner && r.Detail != o.Detail { // the same text is one reason, also from a release without manners
 		return false
 	}
 	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed

@@ -333,7 +333,7 @@ func (f *Forwarder) advance(fl *flight, now int64, o *outbox) {
 			if a.malformed {
 				err = errOnlyMalformed
 			}
-			if a.needsTCP() { // it is not down: it has responded over UDP
+			if a.needsTCP() || fl.isAside() { // it is not down: it has responded over UDP, or for other suffixes
 				f.logFailure(fl, a.to, err, o)
 				return
 			}
@@ -405,7 +405,9 @@ func (f *Forwarder) send(fl *flight, u *upstream, now int64, o *outbox) {
 		random = f.random.uint64()
 	}
 	fl.attempts = append(fl.attempts, attempt{to: u, sent: now, random: random, stream: u.udp == nil})
-	u.health.recordQuery(now)
+	if !fl.isAside() {
+		u.health.recordQuery(now)
+	}
 	f.pack(fl, len(fl.attempts)-1, now, o)
 }
 
@@ -418,7 +420,7 @@ func (f *Forwarder) pack(fl *flight, i int, now int64, o *outbox) {
 		o.packets = append(o.packets, outgoing{})
 	}
 	p := &o.packets[len(o.packets)-1]
-	p.attemptRef, p.to, p.stream, p.at = attemptRef{fl, fl.generation, uint8(i)}, a.to, a.stream, now
+	p.attemptRef, p.to, p.stream, p.at = attemptRef{flight: fl, generation: fl.generation, index: uint8(i), isAside: fl.isAside()}, a.to, a.stream, now
 	p.size = len(appendQuery(p.packet[:0], &fl.key, randomSpelling(fl.key.name(), a.random), a.withoutEDNS || a.to.withoutEDNSUntil > now))
 }
 
@@ -478,11 +480,11 @@ func (f *Forwarder) attemptFailed(u *upstream, ref attemptRef, sent int64, err e
 	}
 	a := &fl.attempts[ref.index]
 	a.done = true
-	if !a.needsTCP() {
+	if !a.needsTCP() && !fl.isAside() {
 		u.health.failure = err
 		f.recordFailure(fl, u, sent, err, now, o)
 	} else {
-		f.logFailure(fl, u, err, o) // it is not down: it has responded over UDP
+		f.logFailure(fl, u, err, o) // it is not down: it has responded over UDP, or for other suffixes
 	}
 	f.advance(fl, now, o)
 }
@@ -495,12 +497,12 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	defer f.mu.Unlock()
 	fl := ref.flight
 	if fl.generation != ref.generation || fl.attempts[ref.index].done {
-		u.recordResponse(sent, now) // too late for the clients, but the upstream is alive
+		u.recordResponse(ref, sent, now) // too late for the clients, but the upstream is alive
 		return true
 	}
 	a := &fl.attempts[ref.index]
 	if raw[2]&(wire.FlagTC>>8) != 0 && !a.stream {
-		u.recordResponse(sent, now)
+		u.recordResponse(ref, sent, now)
 		a.stream = true
 		f.resend(fl, int(ref.index), now, o)
 		return true
@@ -509,7 +511,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		a.malformed = true
 		return false
 	}
-	u.recordResponse(sent, now)
+	u.recordResponse(ref, sent, now)
 	if a.stream {
 		u.streamFailures.end(now)
 	}
@@ -574,7 +576,10 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 }
 
 // recordResponse notes that an upstream has responded.
-func (u *upstream) recordResponse(sent, now int64) {
+func (u *upstream) recordResponse(to attemptRef, sent, now int64) {
+	if to.isAside {
+		return
+	}
 	u.keepFailure(now)
 	if u.health.recordResponse(sent, now) {
 		u.doubts.wasDown = true

@@ -96,8 +96,10 @@ func (s *streak) add(t tally, start, now int64) {
 
 // isProblem reports whether the failures are more than a burst of broken names.
 func (s *streak) isProblem() bool {
-	return s.failsInManyDomains() && s.until-s.since >= int64(attemptTime)
+	return s.failsInManyDomains() && !s.isBurst()
 }
+
+func (s *streak) isBurst() bool { return s.until-s.since < int64(attemptTime) }
 
 // outcome is what the upstreams did with a query.
 type outcome uint8
@@ -254,7 +256,11 @@ type control struct {
 	sent     int64
 	result   controlResult
 	isUseful bool // its response would serve a client
+	// isAside keeps its fate out of the health of its upstream, and so from the clients of other suffixes.
+	isAside bool
 }
+
+func (fl *flight) isAside() bool { return fl.control != nil && fl.control.isAside }
 
 type controlResult uint8
 

@@ -15,6 +15,7 @@ type attemptRef struct {
 	flight     *flight
 	generation uint32
 	index      uint8
+	isAside    bool // of the flight, for a response that comes after its end
 }
 
 // pending is a query that was sent over one socket and may still be answered.

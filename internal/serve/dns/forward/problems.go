@@ -175,8 +175,8 @@ func (f *Forwarder) Problems() []problem.Problem {
 	return append(f.raised.Problems(), all...)
 }
 
-// Unresolved returns a problem for each suffix of which no upstream works, while those of another
-// suffix do. If none works at all, [Forwarder.Problems] says so.
+// Unresolved returns a problem for each suffix for which no upstream works, while one does for another
+// suffix. If none works at all, [Forwarder.Problems] says so. It sends the tests that are due.
 func (f *Forwarder) Unresolved(r *Routes) (all []problem.Problem) {
 	groups := r.all()
 	if len(groups) < 2 {
@@ -196,15 +196,19 @@ func (f *Forwarder) Unresolved(r *Routes) (all []problem.Problem) {
 		for _, u := range g.upstreams {
 			suffix.Upstreams, upstreams = append(suffix.Upstreams, u.String()), append(upstreams, byName[u.String()])
 		}
-		row, since := problem.NoNamesBelow, f.allFailSince(upstreams)
-		if slices.ContainsFunc(upstreams, func(u UpstreamStats) bool { return u.Up }) {
-			if anyUp, row, since = true, problem.SuffixFails, f.suffixFailsSince(g); since.IsZero() {
-				continue
-			}
+		add := func(row problem.Typed[problem.Suffix], since time.Time) {
+			p := row.With(suffix).InManner(strings.Join(suffix.Upstreams, " "))
+			p.Since = since
+			all = append(all, p)
 		}
-		p := row.With(suffix).InManner(strings.Join(suffix.Upstreams, " "))
-		p.Since = since
-		all = append(all, p)
+		if !slices.ContainsFunc(upstreams, func(u UpstreamStats) bool { return u.Up }) {
+			add(problem.NoNamesBelow, f.allFailSince(upstreams))
+			continue
+		}
+		anyUp = true
+		if since, fails := f.suffixFailsSince(g); fails {
+			add(problem.SuffixFails, since)
+		}
 	}
 	if !anyUp {
 		return nil

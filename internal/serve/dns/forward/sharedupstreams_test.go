@@ -2,6 +2,7 @@ package forward
 
 import (
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,12 +58,13 @@ func TestUpstreamFailsOneOfItsSuffixes(t *testing.T) {
 				t.Fatalf("%d problems in 30 s: %v", len(found), found)
 			}
 			h.change(1, works)
-			for range 7 { // tests end it without a client
-				time.Sleep(time.Second)
-				found = h.Unresolved(h.routes)
-			}
-			if found != nil {
+			if found := h.unresolvedWhileBusy(5, "good.corp.", "example.org."); found != nil {
 				t.Errorf("after the repair: %v", found)
+			}
+			h.change(1, forSuffix(".broken.corp.", refusal, works))
+			h.busy(5, "broken.corp.", "example.org.")
+			if found := h.Unresolved(h.routes); found != nil {
+				t.Errorf("a test of the earlier fault counts for broken names: %v", found)
 			}
 		})
 	}
@@ -78,6 +80,61 @@ func TestBrokenNamesOfASharedUpstream(t *testing.T) {
 		withSharedUpstream(t, name, func(t *testing.T, h *harness) {
 			h.change(1, upstream)
 			if found := h.unresolvedWhileBusy(30, "broken.corp.", "example.org."); found != nil {
+				t.Error(found[0].Words("srv1", "").Text())
+			}
+		})
+	}
+}
+
+// TestSuffixTestsAreHarmless: they are few, end with the clients, and do not count against their upstream.
+func TestSuffixTestsAreHarmless(t *testing.T) {
+	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
+	for name, forTests := range map[string]behavior{"silent": silent, "slow": after(1500*time.Millisecond, fails), "late": after(5*time.Second, fails), "fast": fails} {
+		withSharedUpstream(t, name, func(t *testing.T, h *harness) {
+			time.Sleep(2 * outcomeWindow) // after recent answers, errors also cause control queries
+			var tests atomic.Int64
+			counted := func(q *dns.Msg, respond func(*dns.Msg)) error {
+				tests.Add(1)
+				return forTests(q, respond)
+			}
+			h.change(1, forSuffix(".new.corp.", fails, forSuffix("corp.", counted, works)))
+			if found := h.unresolvedWhileBusy(20, "new.corp.", "example.org."); found == nil {
+				t.Fatal("no problem")
+			}
+			for i := range 300 {
+				time.Sleep(100 * time.Millisecond)
+				h.Unresolved(h.routes)
+				if u := h.Stats(nil).Upstreams[0]; !u.Up || u.Failures > 0 || u.Mean > time.Millisecond {
+					t.Fatalf("look %d without clients: %+v", i, u)
+				}
+			}
+			const rounds = int64((20*time.Second+clientsQuiet)/attemptTime) + 1
+			if left := h.Unresolved(h.routes); tests.Load() > rounds*(1+sampleCount) || left != nil {
+				t.Errorf("%d queries, and the problems %v", tests.Load(), left)
+			}
+		})
+	}
+}
+
+// TestSuffixHasNoProblemOfItsOwn: the failures are only a burst, or another problem has them.
+func TestSuffixHasNoProblemOfItsOwn(t *testing.T) {
+	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
+	for name, test := range map[string]struct {
+		upstream behavior
+		seconds  int
+		domains  []string // the first one is asked for after the repair
+	}{
+		"a burst":      {forSuffix("corp.", fails, works), 1, []string{"example.org.", "good.corp."}},
+		"all suffixes": {fails, 12, []string{"example.org.", "good.corp."}},
+		"many domains": {forSuffix("corp.", works, fails), 12, append([]string{"good.corp."}, manyDomains...)},
+	} {
+		withSharedUpstream(t, name, func(t *testing.T, h *harness) {
+			h.change(1, test.upstream)
+			h.unresolvedWhileBusy(test.seconds, test.domains...)
+			h.change(1, works)
+			h.ask(test.domains[0])
+			time.Sleep(time.Second)
+			if found := h.Unresolved(h.routes); found != nil {
 				t.Error(found[0].Words("srv1", "").Text())
 			}
 		})
