@@ -35,6 +35,7 @@ type mishapKind struct {
 	stopsDaemon  bool // the daemon of its host, or of all, does not run meanwhile
 	endsDaemon   bool // a new daemon follows, which knows no heartbeats
 	holdsAliases bool // no host takes over meanwhile
+	drains       bool // its host does not
 	stopsHost    bool // nor do its addresses stay
 	powerless    bool // nor does its backend answer
 	doubtful     bool // the daemons see it, and cannot prove that it stops all clients
@@ -71,7 +72,7 @@ var mishapKinds = []mishapKind{
 	{name: "operator reloads a new file", cause: reloadNewEdition},
 	{name: "operator removes an alias and adds it again", cause: unlistAlias, reach: reachesHost},
 	{name: "operator deletes the addresses", cause: deleteAddresses, reach: reachesHost},
-	{name: "operator drains a host", cause: drainHost, reach: reachesHost},
+	{name: "operator drains a host", cause: drainHost, reach: reachesHost, drains: true},
 	{name: "operator moves an alias", cause: moveAlias, reach: reachesAlias},
 	{name: "operator freezes all aliases", cause: freezeAliases, holdsAliases: true},
 }

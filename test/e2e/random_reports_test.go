@@ -51,7 +51,7 @@ func (c *mixedCluster) judgeReports(told reports, mishaps []*mishap, changes []a
 			if m.isCutWithoutTakeover(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.NoTaker})
 			}
-			if m.isOnHostOf(subject.Name) && m.isCutDuringFreeze(mishaps) {
+			if m.isOnHostOf(subject.Name) && m.isCutWhileHeld(subject.Name, mishaps) {
 				trial.BlindSpots = append(trial.BlindSpots, judge.BlindSpot{Span: lasted, Excuse: judge.Frozen})
 			}
 			if m.lacksStandby(subject.Name, mishaps) {
@@ -113,10 +113,12 @@ func (m *mishap) isCutWithoutTakeover(alias string, all []*mishap) bool {
 	return m.network && !m.doubtful && (m.ended.Sub(m.began) < takeoverAfter || isPrevented || slices.ContainsFunc(all, putsOff))
 }
 
-// isCutDuringFreeze reports whether a freeze has kept all standbys from asking for the virtual IPs of a host that was cut off.
-func (m *mishap) isCutDuringFreeze(all []*mishap) bool {
+// isCutWhileHeld reports whether a freeze, or the drain of the only standby, has kept all standbys from asking for the virtual IPs of a host that was cut off.
+func (m *mishap) isCutWhileHeld(alias string, all []*mishap) bool {
+	isPair := slices.ContainsFunc(mixedAliases, func(a mixedAlias) bool { return a.name == alias && len(a.candidates) == 2 })
 	spansCut := func(o *mishap) bool {
-		return o.holdsAliases && o.began.Before(m.began.Add(takeoverAfter)) && o.ended.Add(takeoverAfter).After(m.ended)
+		holds := o.holdsAliases || o.drains && isPair && o.host != m.host && o.isOnHostOf(alias)
+		return holds && o.began.Before(m.began.Add(takeoverAfter)) && o.ended.Add(takeoverAfter).After(m.ended)
 	}
 	return m.network && !m.doubtful && slices.ContainsFunc(all, spansCut)
 }

@@ -91,9 +91,9 @@ const (
 	NoStandby Excuse = "all standbys were away or cut off, too"
 	// Paused is for a host that stands still, and goes on before a takeover. The history has to say unknown.
 	Paused Excuse = "a paused host went on before a takeover"
-	// Frozen is for a host that is cut off during a freeze. No standby asks for its virtual IP, because it could
+	// Frozen is for a host that is cut off during a freeze, or beside a drained standby. No standby asks for its virtual IP, because it could
 	// release the service then. So nothing tells the cut from a firewall before gossip, and the history has to say unknown.
-	Frozen Excuse = "a host was cut off during a freeze"
+	Frozen Excuse = "a host was cut off while no standby was allowed to take over"
 	// Unannounced is for the seconds after a takeover by a host that was cut off. Clients still send to the host before it.
 	Unannounced Excuse = "clients had missed the announcements of a host that was cut off"
 	// Connecting is for an outage of a listener that is over before its connection to the backend has timed out.
