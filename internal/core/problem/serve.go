@@ -103,11 +103,11 @@ var (
 		Reason: "{upstream} responds over UDP, but not over TCP",
 		Remedy: "Check that TCP to that address and port is allowed, on that server and on the way to it.",
 	})
-	UpstreamLostNames = Define[Upstream](Row{
+	UpstreamLostNames = Define[UpstreamOfSuffix](Row{
 		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "names that {upstream} has resolved for {host} have lost their addresses",
-		Reason: "the latest forwarded queries have got none, nor have earlier ones when they were repeated",
-		Remedy: "Ask that server with dig for a name that should exist. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
+		Reason: "the latest forwarded queries for the suffix {suffix} have got none, nor have earlier ones when they were repeated",
+		Remedy: "Ask that server with dig for a name of that suffix that should exist. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
 			"If the names are gone on purpose, this ends with the next address, or a minute after the last such response has expired.",
 	})
 	NamesLost = Define[LostNames](Row{
@@ -433,6 +433,8 @@ type (
 	LackedListener struct{ Alias, Name, Network, Listen, Owner string }
 	// Upstream is one DNS server for names outside the cluster, and what it answers, such as REFUSED.
 	Upstream struct{ Upstream, Response string }
+	// UpstreamOfSuffix is an upstream in one line of resolver.
+	UpstreamOfSuffix struct{ Upstream, Suffix string }
 	// Sources are those of a rule of balancing.
 	Sources struct{ Sources []string }
 	// Secondary is a DNS server that copies the zone.

@@ -2,7 +2,9 @@ package forward
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/miekg/dns"
@@ -159,7 +161,7 @@ func (f *Forwarder) testSamples(g *group, now int64, o *outbox) (all []problem.P
 			f.sendTest(u, &s.key, g, now, o)
 		}
 		if l.areAllLost(now) {
-			p := problem.UpstreamLostNames.With(problem.Upstream{Upstream: u.String()})
+			p := problem.UpstreamLostNames.With(problem.UpstreamOfSuffix{Upstream: u.String(), Suffix: strconv.Quote(cmp.Or(g.suffix, "."))})
 			p.Since = f.epoch.Add(time.Duration(l.misses.since))
 			all = append(all, p)
 		}
