@@ -194,7 +194,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 	}
 	r.Heard = c.Peers.Heard(since)
 	c.measuredAt.Store(&begin) // before the problems, which wasSilent compares with it
-	if ctx.Err() == nil { // otherwise nothing was proved
+	if ctx.Err() == nil {      // otherwise nothing was proved
 		found := r.Measured(cfg.Gossip.Port, directory)
 		if !c.Simulated && machine.LinkProblem(c.View().Self()) != "" { // that says nothing about paths, and would outlast the repair
 			found = slices.DeleteFunc(found, func(p problem.Problem) bool { return p.Spread == problem.Path })

@@ -174,7 +174,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return steps, err
 	case control.Undrain:
 		if !o.DryRun {
-			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of this host")
+			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of "+drainedPart(o))
 			c.State.EndHold(cause.DrainOrder, o.Alias)
 			c.holdsChanged()
 		}
@@ -191,6 +191,14 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return c.resume(ctx, o, user)
 	}
 	return c.freeze(ctx, o, user, details)
+}
+
+// drainedPart returns what a drain, or its end, is about.
+func drainedPart(o control.Order) string {
+	if o.Alias == "" {
+		return "this host"
+	}
+	return o.Alias + " on this host"
 }
 
 // drained records a drain of this node, or its end, so that mrkmctl why can tell what it led to.
@@ -281,7 +289,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}
 	}
-	c.drained(ctx, o, string(cause.DrainOrder), "drained this host"+details)
+	c.drained(ctx, o, string(cause.DrainOrder), "drained "+drainedPart(o)+details)
 	c.State.SetHold(o.Alias, h)
 	c.holdsChanged()
 	for _, name := range h.Withdrawn {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -179,7 +180,10 @@ var codeOrNumber = regexp.MustCompile(`(?i)(\b(?:status|error|sqlstate) \d\w*)|\
 
 // ErrorKey returns what is equal for the errors of a check that count as one. It lacks ports and durations,
 // which differ each time, and has codes such as "status 503".
-func ErrorKey(text string) string { return codeOrNumber.ReplaceAllString(text, "$1") }
+func ErrorKey(text string) string { return codeOrNumber.ReplaceAllString(timeouts.Replace(text), "$1") }
+
+// timeouts makes one of the texts for a timeout, which depend on whether a socket or its check notices it first.
+var timeouts = strings.NewReplacer("timed out: ", "", "i/o timeout", "timed out")
 
 // Problem returns the problem of a Trouble. Its row is empty if this release does not know it.
 func (e Entry) Problem() problem.Problem {

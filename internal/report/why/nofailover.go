@@ -36,17 +36,22 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 		return true
 	}
 	absence, _ := s.absenceOf(o.next.node, o, s.middle(o))
-	order, lasted := s.orderOn(o.next.node, s.middle(o))
-	return absence != "" || order != "" && !lasted.lasts() || slices.ContainsFunc(delays, func(r Reason) bool {
+	return absence != "" || s.wasHeldDuring(o.next.node, o) || slices.ContainsFunc(delays, func(r Reason) bool {
 		return r.Code == waitOrder || r.Code == waitHealth || r.Code == Code(cause.WaitObstacle.Code)
 	})
+}
+
+// wasHeldDuring reports whether an order that has ended since has kept a host from ending an outage.
+func (s *story) wasHeldDuring(host netip.Addr, o *outage) bool {
+	order, lasted := s.orderOn(host, s.middle(o))
+	return order != "" && !lasted.lasts()
 }
 
 // endsInCrashLoop reports whether the last host of an outage had so many deaths of units that any ready standby would have got the service.
 func (s *story) endsInCrashLoop(o *outage) bool {
 	host := o.reasons[len(o.reasons)-1].Node
 	isDeath := func(e *Event) bool { return e.Node == host && isOneOf(e.Entry.Cause, cause.UnitDied, cause.UnitDies) }
-	wasReplaced := o.next != nil && o.next.node != host
+	wasReplaced := o.next != nil && o.next.node != host && !s.wasHeldDuring(o.next.node, o)
 	return !wasReplaced && len(selected(during(s.timeline.events[s.alias], o.span), isDeath)) >= failover.MaxDeaths
 }
 

@@ -32,6 +32,9 @@ func TestPlannedMovesNeedTheListener(t *testing.T) {
 				time.Sleep(time.Minute)
 				wantWords(t, order(t, c.Hosts[0], control.Order{Action: action, Alias: sim.Service}), words)
 				order(t, c.Hosts[0], control.Order{Action: control.Undrain, Alias: sim.Service})
+				if action == control.Drain && end != 0 {
+					wantInWhy(t, c.Hosts[0], "drained mysql-server on this host")
+				}
 				return c.Hosts[end]
 			})
 		}

@@ -47,8 +47,8 @@ func crashLoop(t *testing.T, h *sim.Host, life time.Duration, deaths int) map[av
 	return shown
 }
 
-func killRunningServers(c *sim.Cluster) {
-	for _, h := range c.Hosts {
+func killRunningServers(hosts []*sim.Host) {
+	for _, h := range hosts {
 		h.EditUnit("server", func(u *sim.Unit) {
 			if u.State == systemd.Running {
 				kill(u)
@@ -236,7 +236,7 @@ func TestUnitDiesOnEachHost(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		began, last := time.Now(), c.Hosts[2]
 		for time.Since(began) < 12*time.Second {
-			killRunningServers(c)
+			killRunningServers(c.Hosts)
 			time.Sleep(130 * time.Millisecond)
 			if state := stateOn(t, last); state != availability.Down && time.Since(began) > 2*availability.UnitLookEvery {
 				t.Errorf("after %v, the service is %v", time.Since(began), state)

@@ -90,7 +90,7 @@ func TestOnlySoundHostIsDrained(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		began := time.Now()
 		for time.Since(began) < 20*time.Second {
-			killRunningServers(c)
+			killRunningServers(c.Hosts)
 			time.Sleep(130 * time.Millisecond)
 		}
 		becomesUp(t, c, 4*time.Second)
@@ -98,5 +98,25 @@ func TestOnlySoundHostIsDrained(t *testing.T) {
 		wantWords(t, historySince(t, last, began), "1 outage", "no failover to server-01", "it was drained")
 		order(t, sound, control.Order{Action: "undrain"})
 		return last
+	})
+}
+
+// TestUndrainEndsCrashLoop: the outage names the drain also if its end has ended the outage.
+func TestUndrainEndsCrashLoop(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		sound := c.Hosts[0]
+		order(t, sound, control.Order{Action: "drain"})
+		time.Sleep(10 * time.Second)
+		began := time.Now()
+		killOnOthers := func(length time.Duration) {
+			for end := time.Now().Add(length); time.Now().Before(end); time.Sleep(130 * time.Millisecond) {
+				killRunningServers(c.Hosts[1:])
+			}
+		}
+		killOnOthers(20 * time.Second)
+		order(t, sound, control.Order{Action: "undrain"})
+		killOnOthers(10 * time.Second)
+		wantWords(t, historySince(t, sound, began), "1 outage", "no failover to server-01", "it was drained")
+		return sound
 	})
 }
