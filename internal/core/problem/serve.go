@@ -105,8 +105,8 @@ var (
 	})
 	UpstreamLostNames = Define[UpstreamOfSuffix](Row{
 		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
-		Title:  "names that {upstream} has resolved for {host} have lost their addresses",
-		Reason: "the latest forwarded queries for the suffix {suffix} have got none, nor have earlier ones when they were repeated",
+		Title:  "names of the suffix {suffix} that {upstream} has resolved for {host} have lost their addresses",
+		Reason: "the latest forwarded queries have got none, nor have earlier ones when they were repeated",
 		Remedy: "Ask that server with dig for a name of that suffix that should exist. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
 			"If the names are gone on purpose, this ends with the next address, or a minute after the last such response has expired.",
 	})

@@ -455,7 +455,6 @@ func (f *Forwarder) probeKnownQuery(u *upstream, g *group, now int64, o *outbox)
 	for range g.testCopies(u, now) {
 		f.sendTest(u, &u.answered, g, now, o)
 	}
-	f.testOtherSuffix(u, now, o)
 }
 
 // logFailure logs that an upstream has failed, at most once a second.

@@ -1,12 +1,8 @@
 package forward
 
 import (
-	"cmp"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/miekg/dns"
 )
 
 // This file finds a suffix that nobody resolves, although its upstreams count as up because they serve other suffixes.
@@ -69,23 +65,5 @@ func (f *Forwarder) testSuffix(g *group, now int64, o *outbox) {
 				f.startControl(c, u, &key, g, o)
 			}
 		}
-	}
-}
-
-// testOtherSuffix asks a silent upstream for the SOA of a suffix in which its usual test does not lie.
-// On a host without clients, one silent zone would otherwise count for all.
-func (f *Forwarder) testOtherSuffix(u *upstream, now int64, o *outbox) {
-	if !u.health.down || u.health.failure != nil {
-		return
-	}
-	own := slices.DeleteFunc(slices.Clone(f.groups), func(g *group) bool { return !slices.Contains(g.upstreams, u) })
-	if len(own) < 2 {
-		return
-	}
-	slices.SortFunc(own, func(a, b *group) int { return cmp.Or(len(b.suffix)-len(a.suffix), strings.Compare(a.suffix, b.suffix)) })
-	tested := slices.IndexFunc(own, func(g *group) bool { return dns.IsSubDomain(dns.Fqdn(g.suffix), u.answered.text()) })
-	other := own[(tested+1)%len(own)]
-	if key := other.zoneQuery(); key.n > 0 {
-		f.sendTest(u, &key, other, now, o)
 	}
 }

@@ -140,20 +140,3 @@ func TestSuffixHasNoProblemOfItsOwn(t *testing.T) {
 		})
 	}
 }
-
-// TestSilentSuffixWithoutClients: the upstream does not count as dead because its last answer was in that suffix.
-func TestSilentSuffixWithoutClients(t *testing.T) {
-	works := responds(dns.RcodeSuccess)
-	for last, upstream := range map[string]behavior{"a.corp.": forSuffix("corp.", silent, works), "a.org.": forSuffix("corp.", works, silent)} {
-		withSharedUpstream(t, last, func(t *testing.T, h *harness) {
-			h.ask(last)
-			h.change(1, upstream)
-			for i := range 100 {
-				time.Sleep(900 * time.Millisecond)
-				if found := h.Problems(); len(found) > 0 {
-					t.Fatalf("look %d: %s", i, found[0].Words("srv1", "").Text())
-				}
-			}
-		})
-	}
-}
