@@ -63,7 +63,7 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 // possibleCauses returns the findings on the hosts of some causes that may be behind them: a file that is
 // not in use, and new warnings about a service of which only its client check says why it fails.
 func (a Assessment) possibleCauses(causes []Finding) (all []Finding) {
-	isExplained := slices.ContainsFunc(causes, func(c Finding) bool { return !c.isSymptom() })
+	isExplained := slices.ContainsFunc(causes, func(c Finding) bool { return !isSymptom(c.Code) })
 	for _, f := range a.listed {
 		sharesHost := func(cause Finding) bool { return slices.ContainsFunc(f.hosts, cause.IsOn) }
 		mayBeBehind := func(cause Finding) bool {

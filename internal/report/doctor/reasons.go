@@ -146,13 +146,11 @@ func compareUrgency(a, b Finding) int {
 
 // compareCauseFirst orders what has begun an outage before what only prolongs it, and a cause before what clients see of it.
 func compareCauseFirst(a, b Finding) int {
-	return cmp.Or(compareTrueFirst(b.isSecondary, a.isSecondary), compareTrueFirst(b.isSymptom(), a.isSymptom()))
+	return cmp.Or(compareTrueFirst(b.isSecondary, a.isSecondary), compareTrueFirst(isSymptom(b.Code), isSymptom(a.Code)))
 }
 
-// isSymptom reports whether a finding only says that client checks fail.
-func (f Finding) isSymptom() bool {
-	return slices.Contains(problem.OfClientChecks, f.Code)
-}
+// isSymptom reports whether a problem only says that client checks fail.
+func isSymptom(code problem.Code) bool { return slices.Contains(problem.OfClientChecks, code) }
 
 func compareTrueFirst(a, b bool) int {
 	switch {

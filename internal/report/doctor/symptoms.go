@@ -19,9 +19,9 @@ const repairFirst = "First repair what fails at a virtual IP of this service: "
 // referClientChecks makes such a fault a cause of the state of the service, and leaves all advice to it.
 // The finding of the check stays: its port is not known, so it can have another cause, too.
 func (x *search) referClientChecks() {
-	others := slices.DeleteFunc(slices.Clone(x.found), (*fault).isOfClientCheck) // each of 1,000 services can have one
+	others := slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return isSymptom(f.Code) }) // each of 1,000 services can have one
 	for _, check := range x.found {
-		if !check.isOfClientCheck() {
+		if !isSymptom(check.Code) {
 			continue
 		}
 		i := slices.IndexFunc(others, func(f *fault) bool {
@@ -40,8 +40,6 @@ func (x *search) referClientChecks() {
 		}
 	}
 }
-
-func (f *fault) isOfClientCheck() bool { return slices.Contains(problem.OfClientChecks, f.Code) }
 
 // suggestListener begins the advice of a check with a listener that has gone down with it, and may be meant for its
 // address. That proves no cause. But no move is advised to hosts on which that listener is down, too.

@@ -33,7 +33,8 @@ func (x *search) isOnlyDrained(c roster.Candidate, s roster.Service) bool {
 	}
 	hinders := func(e effect) bool { return e.Effect != 0 && e.host == c.Address && cmp.Or(e.alias, s.Name) == s.Name }
 	return !slices.ContainsFunc(x.found, func(f *fault) bool {
-		isWarning := slices.Contains(f.hosts, c.Address) && f.Alias == s.Name && f.Severity >= problem.Warning && f.Harm() == problem.Harmless // callers weigh the others
+		isOwn := f.Alias == s.Name && slices.Contains(f.hosts, c.Address)
+		isWarning := isOwn && f.Severity >= problem.Warning && f.Harm() == problem.Harmless // callers weigh the others
 		return f.Code != problem.Drained.Code && (isWarning || slices.ContainsFunc(f.effects, hinders))
 	})
 }
