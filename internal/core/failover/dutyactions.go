@@ -150,6 +150,9 @@ func (d *dutyStep) becomeStandby() { d.reset(Standby) }
 func (d *dutyStep) becomeTaking(reason Reason, why cause.Cause) {
 	d.Probing = d.Probing && !d.isReleased()
 	d.comeBack(why)
+	if !d.hasDuty() { // people were told at most of a failed release
+		d.ToldAt = time.Time{}
+	}
 	d.reset(Taking)
 	d.Since, d.Leased = d.now, d.at.Token != 0
 	d.Number = max(max(d.Number, d.at.Number, d.Highest)+1, d.at.Token)

@@ -1,9 +1,11 @@
 package sim_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -26,5 +28,28 @@ func TestErrorOfClientCheckChanges(t *testing.T) {
 		wantWords(t, outage.Causes[0], "refused")
 		wantWords(t, outage.Causes[outage.Lasting], "the client-check", "!refused")
 		return c.Hosts[0]
+	})
+}
+
+// TestTakeoverFailsAfterFailedStop: the notice of the stop does not keep back why the same host then fails to start.
+func TestTakeoverFailsAfterFailedStop(t *testing.T) {
+	withoutFence := func(c *sim.Cluster) { c.Exclusive(); c.WithUnits(false) } // so others start beside a unit that did not stop
+	oneActiveWith(t, withoutFence, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		first := c.Hosts[0]
+		for _, h := range c.Hosts {
+			h.EditUnit("server", func(u *sim.Unit) { u.StartFails = "the disk is in use" })
+		}
+		first.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "it is busy" })
+		order(t, first, control.Order{Action: control.Move, Alias: sim.Service})
+		time.Sleep(20 * time.Second)
+		var all []string
+		for _, f := range first.Core().Problems(t.Context()) {
+			all = append(all, f.Text)
+		}
+		wantWords(t, strings.Join(all, "\n"), "server-01 failed to take over mysql-server: taking over failed")
+		first.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "" })
+		first.EditUnit("server", func(u *sim.Unit) { u.StartFails = "" })
+		c.Within(10*time.Minute, "the repaired host serves", func() string { return runsOn(c, first) })
+		return first
 	})
 }
