@@ -119,9 +119,10 @@ func IsOfResolver(p problem.Problem) bool {
 
 // ReachesVIPs reports whether a problem of a resolver also harms the services at whose virtual IPs clients use it.
 // DNS over TLS is served at the same addresses. Its faults are not [IsOfResolver]: they explain no failure of plain DNS.
-// Nor is a lockout, which may spare the testers.
+// Nor is a lockout or a removed suffix, which may spare the testers.
 func ReachesVIPs(p problem.Problem) bool {
-	return IsOfResolver(p) || slices.Contains([]problem.Code{problem.NoCertificate.Code, problem.CertificateExpired.Code, problem.LockedOut.Code}, p.Code)
+	others := []problem.Code{problem.NoCertificate.Code, problem.CertificateExpired.Code, problem.LockedOut.Code, problem.SuffixLost.Code}
+	return IsOfResolver(p) || slices.Contains(others, p.Code)
 }
 
 // harmedBy returns the subjects whose clients a problem can harm.

@@ -110,6 +110,13 @@ var (
 		Remedy: "Ask that server with dig for a name of that suffix that should exist. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
 			"If the names are gone on purpose, this ends with the next address, or a minute after the last such response has expired.",
 	})
+	SuffixLost = Define[FormerSuffix](Row{
+		Code: "suffix-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Title:  "queries for names below {suffix} fail on {host}",
+		Reason: "a reload has removed that suffix from resolver, and the other DNS servers deny these names",
+		Remedy: "Restore it under resolver in the file, and reload. If that was intended, correct the clients that send them. " +
+			"This warning ends a day after the change, or with a restart of the daemon.",
+	})
 	NamesLost = Define[LostNames](Row{
 		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
 		Title: "queries come to {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",
@@ -433,6 +440,8 @@ type (
 	LackedListener struct{ Alias, Name, Network, Listen, Owner string }
 	// Upstream is one DNS server for names outside the cluster, and what it answers, such as REFUSED.
 	Upstream struct{ Upstream, Response string }
+	// FormerSuffix is one that resolver no longer has.
+	FormerSuffix struct{ Suffix string }
 	// UpstreamOfSuffix is an upstream in one line of resolver.
 	UpstreamOfSuffix struct{ Upstream, Suffix string }
 	// Sources are those of a rule of balancing.

@@ -88,6 +88,7 @@ type Forwarder struct {
 	closed    bool
 	wakeAt    int64 // when the timer of Run expires; 0: it is not set
 	upstreams map[config.Resolver]*upstream
+	former    []*formerSuffix
 	groups    []*group           // of the latest routes
 	probes    map[string]*flight // queries that search for loops, by name
 
@@ -390,6 +391,9 @@ func (f *Forwarder) fail(fl *flight, reason *wire.ExtendedError, now int64, o *o
 	if fl.control != nil {
 		fl.control.result = controlFailed
 	}
+	if fl.unhelpful != nil {
+		f.recordFormer(fl, fl.unhelpful, now)
+	}
 	f.recordOutcome(fl, len(fl.clients), fl.outcomeWithoutAnswer(), now, o)
 	d.clients = f.endFlight(fl)
 	o.deliveries = append(o.deliveries, d)
@@ -561,6 +565,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	u.answered.n, u.hasAnswered, u.doubts = copy(u.answered.b[:], fl.key.bytes()), true, doubts{}
 	fl.shareAsTest()
 	fl.recordAddresses(u, &o.response, now)
+	f.recordFormer(fl, &o.response, now)
 	u.streamFailures.recordAnswer(&fl.key, now)
 	if fl.cache != nil {
 		// Before the flight ends: otherwise a client could come in between and the query would be sent again.

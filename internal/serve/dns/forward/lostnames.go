@@ -53,6 +53,20 @@ type misses struct {
 	since, until int64 // when they began, and until when they count
 }
 
+// add counts a response without an address. Until it expires, a cache hides the clients that ask again.
+func (m *misses) add(fl *flight, now, expires int64) {
+	if now >= m.until {
+		*m = misses{since: fl.start}
+	}
+	if fl.cache == nil {
+		expires = now
+	}
+	m.count++
+	m.until = max(m.until, expires+int64(missesQuiet))
+}
+
+func (m *misses) areMany(now int64) bool { return m.count >= minMisses && now < m.until }
+
 // recordAddresses takes a valid response of an upstream.
 func (fl *flight) recordAddresses(from *upstream, r *response, now int64) {
 	if i := slices.Index(fl.group.upstreams, from); i >= 0 && fl.key.qtype() == dns.TypeA {
@@ -71,7 +85,10 @@ func (l *lostNames) record(fl *flight, r *response, now int64) {
 		l.endMisses()
 		l.keep(&fl.key, expires)
 	case !r.answered && isForClients:
-		l.addMiss(fl, now, expires)
+		if now >= l.misses.until {
+			l.endMisses()
+		}
+		l.misses.add(fl, now, expires)
 	}
 	if !r.answered && known != nil {
 		known.isLost = true
@@ -111,22 +128,9 @@ func (l *lostNames) endMisses() {
 	}
 }
 
-// addMiss counts a response without an address. Until it expires, a cache hides the clients that ask again.
-func (l *lostNames) addMiss(fl *flight, now, expires int64) {
-	if now >= l.misses.until {
-		l.endMisses()
-		l.misses.since = fl.start
-	}
-	if fl.cache == nil {
-		expires = now
-	}
-	l.misses.count++
-	l.misses.until = max(l.misses.until, expires+int64(missesQuiet))
-}
-
 // isSuspect reports whether the samples are worth a test.
 func (l *lostNames) isSuspect(now int64) bool {
-	return len(l.samples) == sampleCount && l.misses.count >= minMisses && now < l.misses.until
+	return len(l.samples) == sampleCount && l.misses.areMany(now)
 }
 
 func (l *lostNames) areAllLost(now int64) bool {

@@ -295,7 +295,7 @@ func (f *Forwarder) Failing(r *Routes) (all []problem.Problem) {
 		all = append(all, f.failedQueries(g, overdue[g], now)...)
 		all = append(all, f.testSamples(g, now, o)...)
 	}
-	return all
+	return append(all, f.lostSuffixes(now)...)
 }
 
 // overdue returns the flights whose clients have waited for attemptTime. They count before they fail at totalTime.

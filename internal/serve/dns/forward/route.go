@@ -131,6 +131,7 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 		}
 	}
 	f.groups = routes.all()
+	f.noteFormer(old, suffixes)
 	return routes
 }
 

@@ -1,0 +1,74 @@
+package forward
+
+import (
+	"slices"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file notices clients of a suffix that a reload has removed. Their queries now go to upstreams that work,
+// and do not know these names. It sends no test.
+
+const (
+	// rememberFormer is how long after its removal a suffix is watched.
+	rememberFormer = 24 * time.Hour
+	// maxFormer is how many are watched. The latest ones stay.
+	maxFormer = 16
+)
+
+// formerSuffix is one for which no client has got a record since its removal.
+type formerSuffix struct {
+	suffix  string
+	name    []byte // in wire form
+	removed int64
+	misses  misses
+}
+
+// noteFormer takes the suffixes before and after a reload. The caller holds mu.
+func (f *Forwarder) noteFormer(old []*group, present []string) {
+	f.former = slices.DeleteFunc(f.former, func(s *formerSuffix) bool { return slices.Contains(present, s.suffix) })
+	for _, g := range old {
+		if key := g.zoneQuery(); g.suffix != "" && key.n > 0 && !slices.Contains(present, g.suffix) {
+			f.former = append(f.former, &formerSuffix{suffix: g.suffix, name: slices.Clone(key.name()), removed: f.now()})
+		}
+	}
+	f.former = f.former[max(0, len(f.former)-maxFormer):]
+}
+
+// had reports whether the query of a flight would have gone to the upstreams of the suffix.
+func (s *formerSuffix) had(fl *flight) bool {
+	name := fl.key.name()
+	for len(name) > len(s.name) {
+		name = name[1+int(name[0]):]
+	}
+	return slices.Equal(name, s.name) && len(fl.group.suffix) < len(s.suffix)
+}
+
+// recordFormer takes the response that the clients of a flight get from an upstream. The caller holds mu.
+func (f *Forwarder) recordFormer(fl *flight, r *response, now int64) {
+	if len(f.former) == 0 || len(fl.clients) == 0 {
+		return
+	}
+	f.former = slices.DeleteFunc(f.former, func(s *formerSuffix) bool { return r.answered && s.had(fl) })
+	for _, s := range f.former {
+		if isDenied := r.rcode == dns.RcodeNameError || r.rcode == dns.RcodeRefused; isDenied && s.had(fl) {
+			s.misses.add(fl, now, now+int64(r.lifetime()))
+		}
+	}
+}
+
+// lostSuffixes returns a problem for each former suffix whose names have been denied lately. The caller holds mu.
+func (f *Forwarder) lostSuffixes(now int64) (all []problem.Problem) {
+	f.former = slices.DeleteFunc(f.former, func(s *formerSuffix) bool { return now-s.removed > int64(rememberFormer) })
+	for _, s := range f.former {
+		if s.misses.areMany(now) {
+			p := problem.SuffixLost.With(problem.FormerSuffix{Suffix: s.suffix})
+			p.Since = f.epoch.Add(time.Duration(s.misses.since))
+			all = append(all, p)
+		}
+	}
+	return all
+}
