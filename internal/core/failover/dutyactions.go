@@ -106,7 +106,7 @@ func (d *dutyStep) hookEnded(ev HookEnded) {
 	case d.hasDuty():
 		d.do(HoldVIPs, cause.Cause{})
 	default:
-		d.ToldAt = time.Time{}
+		d.ToldAt, d.ToldOfRelease = time.Time{}, false
 		d.becomeStandby()
 	}
 }
@@ -123,11 +123,12 @@ func (d *dutyStep) forgive() {
 }
 
 // fail counts a failed attempt. A notice is sent for the first one, and then at most once per failedFor.
+// That of a release does not hold back that of a takeover.
 func (d *dutyStep) fail(why cause.Cause) {
 	d.Failures++
 	d.RetryAt = d.now.Add(backoff(d.Failures))
-	if d.ToldAt.IsZero() || d.now.Sub(d.ToldAt) >= failedFor {
-		d.ToldAt = d.now
+	if d.ToldAt.IsZero() || d.now.Sub(d.ToldAt) >= failedFor || d.ToldOfRelease && d.hasDuty() {
+		d.ToldAt, d.ToldOfRelease = d.now, !d.hasDuty()
 		d.transition(NotifyFailure, d.Duty, d.Reason, why)
 	}
 }
@@ -150,9 +151,6 @@ func (d *dutyStep) becomeStandby() { d.reset(Standby) }
 func (d *dutyStep) becomeTaking(reason Reason, why cause.Cause) {
 	d.Probing = d.Probing && !d.isReleased()
 	d.comeBack(why)
-	if !d.hasDuty() { // people were told at most of a failed release
-		d.ToldAt = time.Time{}
-	}
 	d.reset(Taking)
 	d.Since, d.Leased = d.now, d.at.Token != 0
 	d.Number = max(max(d.Number, d.at.Number, d.Highest)+1, d.at.Token)
@@ -165,7 +163,7 @@ func (d *dutyStep) becomeTaking(reason Reason, why cause.Cause) {
 func (d *dutyStep) becomeActive() {
 	previous := d.Duty
 	d.reset(Active)
-	d.Failed, d.ToldAt = false, time.Time{}
+	d.Failed, d.ToldAt, d.ToldOfRelease = false, time.Time{}, false
 	if previous == catalog.DutyActive {
 		return
 	}

@@ -142,6 +142,8 @@ type DutyState struct {
 	Settled  map[catalog.Owner]uint64
 	FailedAt time.Time // when Standing.Failed was set
 	ToldAt   time.Time // when people were told of a failure; zero after a success
+	// ToldOfRelease reports that this was the failure of a release.
+	ToldOfRelease bool
 	// Wanted reports that this node wants the lease, to take the duty with it. Probing: the neighbours are to be asked for the VIPs.
 	Wanted, Probing bool
 	// Offering reports that this node has to hear it if another one asks for the VIPs.

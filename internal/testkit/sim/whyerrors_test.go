@@ -1,11 +1,14 @@
 package sim_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -47,6 +50,11 @@ func TestTakeoverFailsAfterFailedStop(t *testing.T) {
 			all = append(all, f.Text)
 		}
 		wantWords(t, strings.Join(all, "\n"), "server-01 failed to take over mysql-server: taking over failed")
+		time.Sleep(4 * time.Minute)
+		isNotice := func(e journal.Entry) bool { return e.Event == journal.Attention && e.Cause.Is(cause.TakeoverFailed) }
+		if told := slices.DeleteFunc(first.Core().Journal().Recent(1000), func(e journal.Entry) bool { return !isNotice(e) }); len(told) != 1 {
+			t.Errorf("its takeovers were told %d times", len(told))
+		}
 		first.EditUnit("mount", func(u *sim.Unit) { u.StopFails = "" })
 		first.EditUnit("server", func(u *sim.Unit) { u.StartFails = "" })
 		c.Within(10*time.Minute, "the repaired host serves", func() string { return runsOn(c, first) })
