@@ -115,7 +115,7 @@ var (
 		Title:  "queries for names below {suffix} fail on {host}",
 		Reason: "a reload has removed that suffix from resolver, and the other DNS servers deny these names",
 		Remedy: "Restore it under resolver in the file, and reload. If that was intended, correct the clients that send them. " +
-			"This warning ends a day after the change, or with a restart of the daemon.",
+			"This warning ends a day after the change at the latest.",
 	})
 	NamesLost = Define[LostNames](Row{
 		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,

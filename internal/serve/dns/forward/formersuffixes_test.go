@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -39,6 +40,7 @@ func withoutCorp(t *testing.T, name string, rcode int, test func(t *testing.T, h
 func TestClientsOfRemovedSuffix(t *testing.T) {
 	for name, end := range map[string]func(*harness){
 		"it is restored":      func(h *harness) { h.routeToSecond("corp") },
+		"a part is restored":  func(h *harness) { h.routeToSecond("a.corp") },
 		"its clients stop":    func(*harness) { time.Sleep(missesQuiet + time.Second) },
 		"a day has passed":    func(h *harness) { time.Sleep(rememberFormer); h.busy(2, "a.corp.", "example.org.") },
 		"the other one knows": func(h *harness) { h.change(1, responds(dns.RcodeSuccess)); h.ask("www.corp.") },
@@ -61,4 +63,36 @@ func TestRemovedSuffixIsNotToBlame(t *testing.T) {
 			problemtest.Want(t, h.failing)
 		})
 	}
+}
+
+// TestWiderSuffix: the same server gets the queries, so the reload is not why it denies them.
+func TestWiderSuffix(t *testing.T) {
+	withoutCorp(t, "lab.corp becomes corp", dns.RcodeNameError, func(t *testing.T, h *harness) {
+		h.change(2, responds(dns.RcodeNameError))
+		h.routeToSecond("corp")
+		h.busy(5, "lab.corp.")
+		problemtest.Want(t, h.failing)
+	})
+}
+
+// TestRemovedSuffixInCache: the problem lasts while clients get the denials from the cache.
+func TestRemovedSuffixInCache(t *testing.T) {
+	withoutCorp(t, "for five minutes", dns.RcodeNameError, func(t *testing.T, h *harness) {
+		h.change(1, deniesForFiveMinutes("corp."))
+		h.busy(1, "a.corp.")
+		time.Sleep(5 * time.Minute)
+		problemtest.Want(t, h.failing, "suffix-lost corp")
+		time.Sleep(missesQuiet)
+		problemtest.Want(t, h.failing)
+	})
+}
+
+func TestOnlyLatestSuffixesAreWatched(t *testing.T) {
+	withoutCorp(t, "corp is the oldest", dns.RcodeNameError, func(t *testing.T, h *harness) {
+		for i := range maxFormer {
+			h.routeToSecond(fmt.Sprint("zone", i))
+		}
+		h.busy(1, "a.corp.")
+		problemtest.Want(t, h.failing)
+	})
 }

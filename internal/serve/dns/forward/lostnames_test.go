@@ -98,16 +98,20 @@ func TestMissingNamesAreNoProblem(t *testing.T) {
 	}
 }
 
+func deniesForFiveMinutes(zone string) behavior {
+	return func(q *dns.Msg, respond func(*dns.Msg)) error {
+		soa, err := dns.NewRR(zone + " 300 SOA ns. admin. 1 1 1 1 300")
+		m := new(dns.Msg).SetRcode(q, dns.RcodeNameError)
+		m.Ns = []dns.RR{soa}
+		respond(m)
+		return err
+	}
+}
+
 // TestLostNamesInCache: the problem lasts while clients get the upstream's responses from the cache.
 func TestLostNamesInCache(t *testing.T) {
 	withSamples(t, "for five minutes", func(t *testing.T, h *harness) {
-		h.change(1, func(q *dns.Msg, respond func(*dns.Msg)) error {
-			soa, err := dns.NewRR("gone. 300 SOA ns. admin. 1 1 1 1 300")
-			m := new(dns.Msg).SetRcode(q, dns.RcodeNameError)
-			m.Ns = []dns.RR{soa}
-			respond(m)
-			return err
-		})
+		h.change(1, deniesForFiveMinutes("gone."))
 		h.busy(3, "gone.")
 		if time.Sleep(5 * time.Minute); h.failing() == nil {
 			t.Error("the problem has ended before the responses expired")
