@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -68,9 +69,6 @@ func TestCopyLetsNoClientWrite(t *testing.T) {
 		primary.choose()
 		replica.follow(primary)
 		replica.send(configSet("min-replicas-to-write", "0"))
-		client, err := connect(t.Context(), settings{port: replica.portNumber(), password: replica.password}, replica.Self)
-		ok(t, err)
-		defer client.close()
 		copied := make(chan error, 1)
 		from := primary.asSource()
 		from.IsRebuild = true
@@ -78,12 +76,26 @@ func TestCopyLetsNoClientWrite(t *testing.T) {
 			_, err := replica.Copy(t.Context(), from)
 			copied <- err
 		}()
-		for len(copied) == 0 {
-			if replies, err := client.query(command{"SET", "stray", "1"}); err != nil || firstRefusal(replies) == nil {
-				t.Errorf("a write to the replica was not refused: %v, %v", replies, err)
-				break
-			}
+		for len(copied) == 0 && !t.Failed() {
+			wantWritesRefused(t, settings{port: replica.portNumber(), password: replica.password}, replica.Self)
 		}
 		ok(t, <-copied)
 	})
+}
+
+// wantWritesRefused sends as many writes as fit well into a session, whose replies have a limit.
+func wantWritesRefused(t *testing.T, s settings, host netip.Addr) {
+	t.Helper()
+	client, err := connect(t.Context(), s, host)
+	if err != nil {
+		t.Error(err)
+		return
+	}
+	defer client.close()
+	for range 1000 {
+		if replies, err := client.query(command{"SET", "stray", "1"}); err != nil || firstRefusal(replies) == nil {
+			t.Errorf("a write to the replica was not refused: %v, %v", replies, err)
+			return
+		}
+	}
 }
