@@ -8,8 +8,8 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// withErrorManners gives each client check that all testers fail a checksum of its error as its manner, so that
-// another error gets another entry. It does not if many fail: their errors would flood the journal.
+// withErrorManners sets the Manner of each failing client check to a checksum of its error, so a new error
+// gets a new journal entry. If many checks fail, it sets none: their errors would flood the journal.
 func withErrorManners(problems []problem.Problem) []problem.Problem {
 	all, failing := slices.Clone(problems), 0
 	for i, p := range all {
