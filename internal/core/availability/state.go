@@ -39,6 +39,9 @@ func After(harm problem.Harm) State {
 	return Degraded
 }
 
+// IsHarm reports whether clients notice the state, or may.
+func (s State) IsHarm() bool { return s == Degraded || s == Down }
+
 // String returns the word of the API, the journal and the metrics.
 func (s State) String() string { return stateWords[s] }
 

@@ -12,6 +12,7 @@ package problem
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -163,7 +164,7 @@ const (
 // Typed is a row whose arguments are the fields of the struct A.
 type Typed[A any] struct{ Row }
 
-var table []Row
+var table = map[Code]Row{}
 
 // Define adds a row to the table. It is for variables of packages, and panics if the row is
 // incomplete, or if a text names an argument that A lacks.
@@ -177,7 +178,7 @@ func Define[A any](r Row) Typed[A] {
 	expectNew(r.Code)
 	expectArguments(r.Code, r.Title+r.Reason+r.Remedy+r.Besides, append(argumentNames(reflect.TypeFor[A]()), "host"))
 	r.Remedy, r.Besides = r.withEnd(r.Remedy), r.withEnd(r.Besides)
-	table = append(table, r)
+	table[r.Code] = r
 	argumentTypes[r.Code] = reflect.TypeFor[A]()
 	return Typed[A]{r}
 }
@@ -226,16 +227,13 @@ func expectArguments(code Code, texts string, known []string) {
 
 // Table returns the rows of all packages that the program links, by kind and code.
 func Table() []Row {
-	return slices.SortedFunc(slices.Values(table), func(a, b Row) int {
+	return slices.SortedFunc(maps.Values(table), func(a, b Row) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Code, b.Code))
 	})
 }
 
 // Lookup returns the row with a code.
 func Lookup(code Code) (Row, bool) {
-	i := slices.IndexFunc(table, func(r Row) bool { return r.Code == code })
-	if i < 0 {
-		return Row{}, false
-	}
-	return table[i], true
+	row, known := table[code]
+	return row, known
 }

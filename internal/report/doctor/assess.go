@@ -72,6 +72,7 @@ type Assessment struct {
 	listed   []Finding // the findings, with one for the equal faults of several services
 	members  map[netip.Addr]*Host
 	findings []Finding // the worst first
+	indexed  aliasIndex[Finding]
 	quiet    []Finding // see problem.Quiet
 	now      time.Time
 }
@@ -81,13 +82,14 @@ func (a Assessment) Member(address netip.Addr) Host { return *cmp.Or(a.members[a
 
 // Assess returns what is wrong with a cluster.
 func Assess(c Cluster) Assessment {
-	x := search{Cluster: c, hosts: map[netip.Addr]*Host{}}
+	x := search{Cluster: c, hosts: map[netip.Addr]*Host{}, raised: map[netip.Addr]aliasIndex[problem.Problem]{}}
 	a := Assessment{members: x.hosts, now: c.Now}
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		if x.hosts[h.Address] = h; h.Own {
 			x.own = h
 		}
+		x.raised[h.Address] = newAliasIndex(h.Facts.Problems, aliasesOfProblem)
 	}
 	x.noteDrains()
 	x.noteOccupied()
@@ -98,8 +100,7 @@ func Assess(c Cluster) Assessment {
 		x.collect(x.own)
 		x.judgeSubjects()
 		x.explain()
-		a.findings, a.quiet = x.findings(x.found)
-		a.listed, _ = x.findings(mergeAlike(x.found))
+		a.takeFindings(&x)
 		a.Services = x.services()
 		a.Subjects = x.subjects(a.findings)
 		return a
@@ -131,22 +132,35 @@ func Assess(c Cluster) Assessment {
 	x.referClientChecks()
 	x.adviseMoves(a.Services)
 	a.Excuses = x.excuseDrains(a.Services)
-	a.findings, a.quiet = x.findings(x.found)
-	a.listed, _ = x.findings(mergeAlike(x.found))
+	a.takeFindings(&x)
 	a.Subjects = x.subjects(a.findings)
 	return a
 }
 
+// takeFindings puts the faults of a search into words.
+func (a *Assessment) takeFindings(x *search) {
+	a.findings, a.quiet = x.findings(x.found)
+	a.listed, _ = x.findings(mergeAlike(x.found))
+	a.indexed = newAliasIndex(a.findings, func(f Finding) []string {
+		if f.Unknown {
+			return []string{""}
+		}
+		return []string{f.Alias}
+	})
+}
+
 // search is an assessment under way.
 type search struct {
-	hedges
 	Cluster
 	hosts     map[netip.Addr]*Host
 	own       *Host
+	raised    map[netip.Addr]aliasIndex[problem.Problem] // the problems in the facts of each host
 	found     []*fault
-	occupied  map[string]bool // see [availability.Sight]
+	indexed   aliasIndex[*fault] // found, as it was when the present step began
+	occupied  map[string]bool    // see [availability.Sight]
 	quorum    roster.Quorum
 	standings map[availability.Subject]availability.Standing
+	reported  map[availability.Subject]reported
 }
 
 // fault is a problem of one host or several, with what follows from it.

@@ -104,19 +104,16 @@ func (x *search) wasLostDuring(outage availability.Standing, c roster.Candidate)
 // that host must have noticed it by then itself.
 func (x *search) isDuring(outage availability.Standing, at time.Time) bool {
 	follows := func(s availability.Standing) bool { return at.Sub(s.Since.Add(s.Unnoticed)) > smallDoubt }
-	return x.own != nil && follows(outage) && slices.ContainsFunc(x.own.Facts.Lasting, func(p availability.Period) bool {
-		return p.Subject == outage.Subject && p.State == availability.Down && follows(datedBy(outage, p))
+	return follows(outage) && slices.ContainsFunc(x.reported[outage.Subject].lasting, func(p hostPeriod) bool {
+		return x.hosts[p.host].Own && p.State == availability.Down && follows(datedBy(outage, p.Period))
 	})
 }
 
 // servedUntil returns the living host that served clients until an outage began, if one tells that.
 func (x *search) servedUntil(outage availability.Standing) (hosts []netip.Addr) {
-	endsService := func(p availability.Period) bool {
-		return p.Subject == outage.Subject && p.AfterService && p.From.Equal(outage.Since)
-	}
-	for _, h := range x.telling() {
-		if slices.ContainsFunc(h.Facts.Lasting, endsService) {
-			hosts = append(hosts, h.Address)
+	for _, p := range x.reported[outage.Subject].lasting {
+		if p.AfterService && p.From.Equal(outage.Since) {
+			hosts = append(hosts, p.host)
 		}
 	}
 	return hosts

@@ -15,7 +15,8 @@ import (
 
 // explain removes the problems that follow from others. Their effects and precise causes pass to those.
 func (x *search) explain() {
-	causes := slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 && f.Code != problem.MTU.Code })
+	explaining := indexFaults(slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 && f.Code != problem.MTU.Code }))
+	x.indexed = indexFaults(x.found)
 	heirs := map[*fault]*fault{}
 	root := func(f *fault) *fault {
 		for heirs[f] != nil {
@@ -24,6 +25,7 @@ func (x *search) explain() {
 		return f
 	}
 	for _, f := range x.found {
+		causes := explaining.about(f.Alias, x.Needs[f.Alias])
 		isCause := func(c *fault) bool { return c.explains(f) || x.isNeeded(c, f) || x.stalls(c, f) }
 		// Of two problems that explain each other, one stays.
 		if i := slices.IndexFunc(causes, func(c *fault) bool { return isCause(c) && root(c) != f }); i >= 0 {
@@ -95,10 +97,11 @@ func (x *search) stalls(cause, f *fault) bool {
 	if len(peers) == 0 || !cause.losesLargePackets(f.Host, peers[0]) {
 		return false
 	}
+	ofHosts := x.indexed.about()
 	for _, peer := range peers {
 		isOnPath := func(c *fault) bool { return c.losesLargePackets(f.Host, peer) }
 		isOlder := func(c *fault) bool { return isOnPath(c) && c.isLongBefore(f) }
-		if !slices.ContainsFunc(x.found, isOnPath) || slices.ContainsFunc(x.found, isOlder) {
+		if !slices.ContainsFunc(ofHosts, isOnPath) || slices.ContainsFunc(ofHosts, isOlder) {
 			return false
 		}
 	}

@@ -104,9 +104,8 @@ func (a Assessment) ClusterNews() *Verdict {
 // is often down only because its service is.
 func (a Assessment) worstSubjects(isAbout func(availability.Subject) bool) (worst []Standing) {
 	for _, s := range a.Subjects { // the worst first, and of one state the services first
-		isNews := s.State == availability.Down || s.State == availability.Degraded
 		isAlike := worst == nil || s.State == worst[0].State && s.Kind == worst[0].Kind
-		if isNews && isAlike && isAbout(s.Subject) {
+		if s.State.IsHarm() && isAlike && isAbout(s.Subject) {
 			worst = append(worst, s)
 		}
 	}

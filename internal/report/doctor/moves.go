@@ -17,6 +17,7 @@ import (
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
 // for a listener of a service that has no backend, if the standbys have found one since, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
+	x.indexed = indexFaults(x.found)
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
 	for _, s := range services {
 		next, _ := s.Next()
@@ -104,7 +105,7 @@ func (x *search) harmOn(next roster.Candidate, s roster.Service) (worst problem.
 		return problem.AllClients
 	}
 	facts := cmp.Or(x.hosts[next.Address], &Host{}).Facts
-	for _, p := range facts.Problems {
+	for _, p := range x.raised[next.Address].about(s.Name) {
 		isOfAlias := p.Alias == s.Name || slices.Contains(p.Also, s.Name) ||
 			slices.Contains(facts.aliasesTesting(p.Arguments["listener"]), s.Name)
 		isOfItsResolver := availability.ReachesVIPs(p) && slices.Contains(facts.ResolverOf, s.Name)
@@ -175,11 +176,12 @@ func (x *search) resolvesFor(host netip.Addr, alias string) bool {
 func (x *search) hasFollowed(f *fault) bool {
 	now := x.standings[availability.OfService(f.Alias)]
 	isPart := func(p availability.Period) bool {
-		return p.Subject == now.Subject && p.State == now.State && p.To.After(now.Since)
+		return p.State == now.State && p.To.After(now.Since)
 	}
-	hadPart := func(h *Host) bool { return h.Address != f.Host && slices.ContainsFunc(h.Facts.Ended, isPart) }
+	hadPart := func(e hostPeriod) bool { return e.host != f.Host && isPart(e.Period) }
 	beganElsewhere := func(w availability.Witnessed) bool { return w.BeganAt != f.Host && isPart(w.Period) }
-	return !now.Since.IsZero() && (slices.ContainsFunc(x.telling(), hadPart) || slices.ContainsFunc(x.witnessed(), beganElsewhere))
+	told := x.reported[now.Subject]
+	return !now.Since.IsZero() && (slices.ContainsFunc(told.ended, hadPart) || slices.ContainsFunc(told.witnessed, beganElsewhere))
 }
 
 // moveTargets returns the standbys to which an operator could move a service away from a host.

@@ -28,12 +28,13 @@ func (x *search) informed(s roster.Service) roster.Service {
 	var standings []dbreport.Summary
 	for i, c := range s.Candidates {
 		var facts Facts
+		var problems []problem.Problem
 		if h := x.hosts[c.Address]; h != nil && h.IsAlive() {
-			facts = h.Facts
+			facts, problems = h.Facts, x.raised[h.Address].about(s.Name)
 		}
-		s.Candidates[i].Broken = slices.ContainsFunc(facts.Problems, func(p problem.Problem) bool { return stops(p, s.Name) })
+		s.Candidates[i].Broken = slices.ContainsFunc(problems, func(p problem.Problem) bool { return stops(p, s.Name) })
 		s.Candidates[i].HeldBack = slices.Contains(facts.HeldBack, s.Name)
-		s.Candidates[i].ServesNobody = c.Serves() && (isDown || slices.ContainsFunc(facts.Problems, losesAllClients))
+		s.Candidates[i].ServesNobody = c.Serves() && (isDown || slices.ContainsFunc(problems, losesAllClients))
 		standings = append(standings, facts.Standings[s.Name])
 	}
 	at := slices.IndexFunc(standings, func(d dbreport.Summary) bool { return d.Role == dbreport.RolePrimary })

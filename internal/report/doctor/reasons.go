@@ -82,7 +82,7 @@ func (x *search) awaitsFailover(s Service) bool {
 	}
 	isFrozen := slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return c.Frozen })
 	hasStandby := slices.ContainsFunc(s.Candidates, isReadyStandby) && s.Quorum.Holds() && !s.Blocked && !isFrozen
-	return slices.ContainsFunc(x.found, func(f *fault) bool {
+	return slices.ContainsFunc(x.indexed.about(s.Name), func(f *fault) bool {
 		return f.Alias == s.Name && (f.Code == problem.Undelivered.Code || f.isOfDyingUnit() && !hasStandby)
 	})
 }
@@ -94,7 +94,7 @@ func (f *fault) isOfDyingUnit() bool {
 // hasFailedTakeover reports whether a host has failed to take over a service during its present outage.
 func (x *search) hasFailedTakeover(alias string) bool {
 	began := x.standings[availability.OfService(alias)].Since
-	return slices.ContainsFunc(x.found, func(f *fault) bool {
+	return slices.ContainsFunc(x.indexed.about(alias), func(f *fault) bool {
 		isTakeover := f.Code == problem.TakeoverFailed.Code && !f.Is(problem.FailedInService.Row)
 		return isTakeover && f.Alias == alias && !f.Since.Before(began)
 	})

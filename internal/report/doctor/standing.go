@@ -31,8 +31,10 @@ type Standing struct {
 
 // Standing returns the state of a subject. It is unknown if no host has told of the subject.
 func (a Assessment) Standing(subject availability.Subject) Standing {
-	if i := slices.IndexFunc(a.Subjects, func(s Standing) bool { return s.Subject == subject }); i >= 0 {
-		return a.Subjects[i]
+	for i := range a.Subjects {
+		if a.Subjects[i].Subject == subject {
+			return a.Subjects[i]
+		}
 	}
 	return Standing{Subject: subject}
 }
@@ -74,98 +76,6 @@ func (x *search) judgeSubjects() {
 		}
 	}
 	x.dateSubjects()
-}
-
-// lastHeartbeats returns those of the hosts that have just fallen silent. They date an outage that no host
-// records yet: if no standby can take over, that happens only when gossip finds the active host dead.
-func (x *search) lastHeartbeats() map[netip.Addr]time.Time {
-	all := map[netip.Addr]time.Time{}
-	for _, h := range x.Hosts {
-		if h.Watched && h.Contact == roster.Silent {
-			all[h.Address] = h.Heard
-		}
-	}
-	return all
-}
-
-// dateSubjects takes from the hosts that watch a subject since when it has its state.
-func (x *search) dateSubjects() {
-	dated := map[availability.Subject]bool{}
-	for _, h := range x.telling() {
-		for _, p := range h.Facts.Lasting {
-			s, judged := x.standings[p.Subject]
-			if judged && s.State == p.State && (!dated[p.Subject] || p.From.Before(s.Since)) {
-				x.standings[p.Subject], dated[p.Subject] = datedBy(s, p), true
-			}
-		}
-	}
-	x.hedges = hedges{relapsed: x.relapses(), mayBeOlder: map[availability.Subject]bool{}}
-	x.extendAcrossHosts()
-	x.shortenOutages()
-	x.hedgeSequels()
-	x.hedgeUndated(dated)
-	x.hedgeLateNews()
-}
-
-// datedBy returns a standing with the beginning of a period.
-func datedBy(s availability.Standing, p availability.Period) availability.Standing {
-	s.Since, s.OrEarlier, s.Unnoticed = p.From, p.OrEarlier, time.Duration(p.Unnoticed*float64(time.Second))
-	return s
-}
-
-// smallDoubt is by how much a length can be too long without saying so. Checks of each second stay below it.
-const smallDoubt = 3 * time.Second
-
-// beginsAfter reports whether the state may have begun after a time: by more than smallDoubt, and by
-// more than a tenth of the length since then.
-func (s Standing) beginsAfter(since, now time.Time) bool {
-	return !since.IsZero() && s.Since.Add(s.unnoticed).Sub(since) > max(smallDoubt, now.Sub(since)/10)
-}
-
-// shortenOutages lets no outage begin before a host has last served clients. Other hosts can miss a short service.
-func (x *search) shortenOutages() {
-	for _, h := range x.telling() {
-		for _, p := range h.Facts.Lasting {
-			if s := x.standings[p.Subject]; p.AfterService && s.State == availability.Down && p.From.After(s.Since) {
-				x.standings[p.Subject] = datedBy(s, p)
-			}
-		}
-	}
-}
-
-// extendAcrossHosts dates an outage or a degraded time from its beginning on an earlier active host.
-func (x *search) extendAcrossHosts() {
-	var ended []availability.Period
-	for _, h := range x.telling() {
-		ended = append(ended, h.Facts.Ended...)
-	}
-	for _, w := range x.witnessed() {
-		w.To = w.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
-		ended = append(ended, w.Period)
-	}
-	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
-	for _, p := range ended {
-		s := x.standings[p.Subject]
-		if !x.relapsed[p.Subject] && s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
-			if certain := s.Since.Add(s.Unnoticed); certain.Sub(p.To) > availability.HandOver/2 { // clients may have been served in between
-				p.OrEarlier, p.Unnoticed = true, certain.Sub(p.From).Seconds()
-			}
-			x.standings[p.Subject] = datedBy(s, p)
-		}
-	}
-}
-
-// witnessed returns the periods that testers know. The host at which one began dates it, if it still can.
-func (x *search) witnessed() (all []availability.Witnessed) {
-	for _, tester := range x.telling() {
-		for _, w := range tester.Facts.Witnessed {
-			if h := x.hosts[w.BeganAt]; h != nil && h.Untold == nil {
-				w = w.DatedBy(h.Facts.Ended, h.Facts.Lasting)
-			}
-			all = append(all, w)
-		}
-	}
-	return all
 }
 
 // severity returns how urgent a fault is by what clients get. It is critical if a subject is down
@@ -215,8 +125,12 @@ func (x *search) subjects(findings []Finding) (all []Standing) {
 			causes[subject] = append(causes[subject], f)
 		}
 	}
+	candidates := map[availability.Subject][]roster.Candidate{}
+	for _, s := range x.Services {
+		candidates[availability.OfService(s.Name)] = s.Candidates
+	}
 	for subject, s := range x.standings {
-		s = x.withHedges(s)
+		s = x.withHedges(s, candidates[subject])
 		standing := Standing{Subject: subject, State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, unnoticed: s.Unnoticed, Causes: causes[subject]}
 		standing.OrLater = standing.beginsAfter(s.Since, x.Now)
 		slices.SortStableFunc(standing.Causes, compareCauseFirst)

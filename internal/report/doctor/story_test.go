@@ -56,10 +56,10 @@ func TestStories(t *testing.T) {
 
 type story struct {
 	Cluster
-	t *testing.T
+	t testing.TB
 }
 
-func newStory(t *testing.T) *story {
+func newStory(t testing.TB) *story {
 	s := &story{Cluster{Port: 10870, Now: time.Date(2026, 3, 1, 3, 30, 0, 0, time.UTC)}, t}
 	for i, name := range []string{"web-1", "web-2", "web-3", "db-1", "db-2"} {
 		h := roster.Host{Address: netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), Name: name, Status: catalog.Alive, Own: name == "db-2"}

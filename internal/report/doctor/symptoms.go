@@ -19,11 +19,12 @@ const repairFirst = "First repair what fails at a virtual IP of this service: "
 // referClientChecks makes such a fault a cause of the state of the service, and leaves all advice to it.
 // The finding of the check stays: its port is not known, so it can have another cause, too.
 func (x *search) referClientChecks() {
-	others := slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return isSymptom(f.Code) }) // each of 1,000 services can have one
+	causes := indexFaults(slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return isSymptom(f.Code) }))
 	for _, check := range x.found {
 		if !isSymptom(check.Code) {
 			continue
 		}
+		others := causes.about(check.Alias)
 		i := slices.IndexFunc(others, func(f *fault) bool {
 			return x.failsAtAddress(f, check) && !f.isLongBefore(check) && !check.isLongBefore(f)
 		})

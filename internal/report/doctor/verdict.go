@@ -129,16 +129,18 @@ func (l Level) Compare(other Level) int {
 }
 
 // Level returns the level of the worst finding that is about something.
-func (a Assessment) Level(isAbout func(Finding) bool) Level {
-	if i := slices.IndexFunc(a.findings, isAbout); i >= 0 {
-		return Level(a.findings[i].Severity().String())
+func (a Assessment) Level(isAbout func(Finding) bool) Level { return worstLevel(a.findings, isAbout) }
+
+func worstLevel(worstFirst []Finding, isAbout func(Finding) bool) Level {
+	if i := slices.IndexFunc(worstFirst, isAbout); i >= 0 {
+		return Level(worstFirst[i].Severity().String())
 	}
 	return LevelOK
 }
 
 // ServiceLevel returns how a service is doing. It is ok only if all its living hosts have told their problems.
 func (a Assessment) ServiceLevel(s Service) Level {
-	level := a.Level(func(f Finding) bool {
+	level := worstLevel(a.indexed.about(s.Name), func(f Finding) bool {
 		return f.Alias == s.Name || f.Unknown && slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return c.IsAlive() && f.IsOn(c.Address) })
 	})
 	return slices.MaxFunc([]Level{level, s.level()}, Level.Compare)

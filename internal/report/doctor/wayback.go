@@ -21,7 +21,7 @@ func (x *search) adviseDrainedHost(f *fault, s roster.Service) {
 	}
 	name, commands, found := x.wayBack(s, f.Host, func(c roster.Candidate) bool { return x.harmOn(c, s) == problem.Harmless })
 	isWayOut := func(other *fault) bool { return other.endsOutage && other.harms(subject) }
-	if found && !slices.ContainsFunc(x.found, isWayOut) && !x.hasFollowed(f) {
+	if found && !slices.ContainsFunc(x.indexed.about(s.Name), isWayOut) && !x.hasFollowed(f) {
 		f.offerWayOut(name + " is drained. " + commands)
 	}
 }
@@ -32,7 +32,7 @@ func (x *search) isOnlyDrained(c roster.Candidate, s roster.Service) bool {
 		return false
 	}
 	hinders := func(e effect) bool { return e.Effect != 0 && e.host == c.Address && cmp.Or(e.alias, s.Name) == s.Name }
-	return !slices.ContainsFunc(x.found, func(f *fault) bool {
+	return !slices.ContainsFunc(x.indexed.about(s.Name), func(f *fault) bool {
 		isOwn := f.Alias == s.Name && slices.Contains(f.hosts, c.Address)
 		isWarning := isOwn && f.Severity >= problem.Warning && f.Harm() == problem.Harmless // callers weigh the others
 		return f.Code != problem.Drained.Code && (isWarning || slices.ContainsFunc(f.effects, hinders))

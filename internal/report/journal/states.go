@@ -293,7 +293,7 @@ const (
 func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool {
 	isWatched := before.state != availability.Unknown && c.changed.Sub(s.first) > firstTries
 	showsLate := c.cause.NoticedLate && !c.cause.EndsLate
-	if !isWatched || showsLate || c.state != availability.Down {
+	if !isWatched || showsLate || !c.state.IsHarm() {
 		return isWatched && !showsLate
 	}
 	served := c.changed.Sub(s.tookOver[c.Subject])
@@ -303,8 +303,7 @@ func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool 
 
 // noteEnd takes the state of a subject that has ended.
 func (s *States) noteEnd(subject availability.Subject, n noted, at time.Time) {
-	isHarm := n.state == availability.Down || n.state == availability.Degraded
-	if subject.Kind != availability.Service || !isHarm || !n.harmed {
+	if subject.Kind != availability.Service || !n.state.IsHarm() || !n.harmed {
 		return
 	}
 	if s.ended == nil {

@@ -1,0 +1,47 @@
+package doctor
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+)
+
+// BenchmarkAssess has many services with the same fault. Twice as many should take twice as long.
+func BenchmarkAssess(b *testing.B) {
+	for _, fault := range []struct{ name, service, problem string }{
+		{"check", "web-1:unhealthy web-2:inactive", "check-fails"},
+		{"client-check", "web-1:active web-2:standby", "unreached"},
+		{"drained", "web-1:active web-2:drained", "unreached"},
+		{"units", "web-1:active web-2:standby", "unit-down"},
+		{"standby", "web-2:active web-1:inactive", "check-fails"},
+	} {
+		for _, services := range []int{250, 1000} {
+			b.Run(fmt.Sprintf("%s/%d", fault.name, services), func(b *testing.B) {
+				s := newStory(b)
+				for i := range services {
+					s.read(fmt.Sprintf("service shop-%d %s", i, fault.service))
+					s.read(fmt.Sprintf("raise web-1 %s alias=shop-%d detail=refused since=03:29:00", fault.problem, i))
+					s.recordOutage(fmt.Sprint("shop-", i))
+				}
+				for b.Loop() {
+					a := Assess(s.Cluster)
+					a.Verdict()
+					for _, service := range a.Services {
+						a.ServiceLevel(service)
+					}
+				}
+			})
+		}
+	}
+}
+
+// recordOutage lets web-1 record an outage of a service, and web-2 witness it.
+func (s *story) recordOutage(name string) {
+	active, tester := s.host("web-1"), s.host("web-2")
+	p := availability.Period{Subject: availability.OfService(name), State: availability.Down, From: s.Now.Add(-time.Minute)}
+	active.Facts.Lasting = append(active.Facts.Lasting, p)
+	p.To = s.Now
+	tester.Facts.Witnessed = append(tester.Facts.Witnessed, availability.Witnessed{Period: p, BeganAt: active.Address})
+}

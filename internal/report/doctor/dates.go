@@ -1,0 +1,156 @@
+package doctor
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/roster"
+)
+
+// This file finds since when a subject has its state, from what all hosts have recorded of it.
+
+// reported is what the hosts have recorded of one subject.
+type reported struct {
+	lasting, ended []hostPeriod
+	// witnessed are the periods that testers know. The host at which one began dates it, if it still can.
+	witnessed []availability.Witnessed
+	// isRelapse reports that it is down because of a host at which an outage had ended shortly before.
+	isRelapse bool
+}
+
+// hostPeriod is a period with the host that has recorded it.
+type hostPeriod struct {
+	availability.Period
+	host netip.Addr
+}
+
+// periodsOn returns those that a host has recorded.
+func periodsOn(host netip.Addr, periods []hostPeriod) (all []availability.Period) {
+	for _, p := range periods {
+		if p.host == host {
+			all = append(all, p.Period)
+		}
+	}
+	return all
+}
+
+// collectReported sorts the periods in the facts of all hosts by their subjects.
+func (x *search) collectReported() {
+	all := map[availability.Subject]reported{}
+	for _, h := range x.telling() {
+		for _, p := range h.Facts.Lasting {
+			r := all[p.Subject]
+			r.lasting = append(r.lasting, hostPeriod{p, h.Address})
+			all[p.Subject] = r
+		}
+		for _, p := range h.Facts.Ended {
+			r := all[p.Subject]
+			r.ended = append(r.ended, hostPeriod{p, h.Address})
+			all[p.Subject] = r
+		}
+	}
+	for _, tester := range x.telling() {
+		for _, w := range tester.Facts.Witnessed {
+			r := all[w.Subject]
+			r.witnessed = append(r.witnessed, w.DatedBy(periodsOn(w.BeganAt, r.ended), periodsOn(w.BeganAt, r.lasting)))
+			all[w.Subject] = r
+		}
+	}
+	x.reported = all
+}
+
+// dateSubjects gives each standing the beginning that the hosts have recorded.
+func (x *search) dateSubjects() {
+	x.collectReported()
+	for subject, r := range x.reported {
+		s, isJudged := x.standings[subject]
+		if !isJudged {
+			continue
+		}
+		if first, found := r.first(s.State); found {
+			s = datedBy(s, first)
+		}
+		if r.isRelapse = x.isRelapse(s, r); !r.isRelapse {
+			s = r.extendAcrossHosts(s)
+		}
+		x.standings[subject], x.reported[subject] = r.afterLastService(s), r
+	}
+}
+
+// first returns the earliest of the periods with a state that last.
+func (r reported) first(state availability.State) (first availability.Period, found bool) {
+	for _, p := range r.lasting {
+		if p.State == state && (!found || p.From.Before(first.From)) {
+			first, found = p.Period, true
+		}
+	}
+	return first, found
+}
+
+// datedBy returns a standing with the beginning of a period.
+func datedBy(s availability.Standing, p availability.Period) availability.Standing {
+	s.Since, s.OrEarlier, s.Unnoticed = p.From, p.OrEarlier, time.Duration(p.Unnoticed*float64(time.Second))
+	return s
+}
+
+// shortPause is the longest pause before a relapse, and by how much its beginning can be wrong: tests that hang
+// overlap with those that succeed, so nobody knows just when the pause was.
+const shortPause = 5 * time.Second
+
+// isRelapse returns [reported.isRelapse].
+func (x *search) isRelapse(s availability.Standing, r reported) bool {
+	var last hostPeriod
+	for _, p := range r.ended {
+		if p.State == availability.Down && p.To.After(last.To) {
+			last = p
+		}
+	}
+	isSameHost := slices.ContainsFunc(s.Causes, func(i int) bool { return x.found[i].Host == last.host })
+	return last.host.IsValid() && isSameHost && s.State == availability.Down && !s.Vacant && s.Since.Sub(last.To).Abs() <= shortPause
+}
+
+// extendAcrossHosts dates an outage or a degraded time from its beginning on an earlier active host.
+func (r reported) extendAcrossHosts(s availability.Standing) availability.Standing {
+	var ended []availability.Period
+	for _, p := range r.ended {
+		ended = append(ended, p.Period)
+	}
+	for _, w := range r.witnessed {
+		w.To = w.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
+		ended = append(ended, w.Period)
+	}
+	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
+	for _, p := range ended {
+		if s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
+			if certain := s.Since.Add(s.Unnoticed); certain.Sub(p.To) > availability.HandOver/2 { // clients may have been served in between
+				p.OrEarlier, p.Unnoticed = true, certain.Sub(p.From).Seconds()
+			}
+			s = datedBy(s, p)
+		}
+	}
+	return s
+}
+
+// afterLastService lets no outage begin before a host has last served clients. Other hosts can miss a short service.
+func (r reported) afterLastService(s availability.Standing) availability.Standing {
+	for _, p := range r.lasting {
+		if p.AfterService && s.State == availability.Down && p.From.After(s.Since) {
+			s = datedBy(s, p.Period)
+		}
+	}
+	return s
+}
+
+// lastHeartbeats returns those of the hosts that have just fallen silent. They date an outage that no host
+// records yet: if no standby can take over, that happens only when gossip finds the active host dead.
+func (x *search) lastHeartbeats() map[netip.Addr]time.Time {
+	all := map[netip.Addr]time.Time{}
+	for _, h := range x.Hosts {
+		if h.Watched && h.Contact == roster.Silent {
+			all[h.Address] = h.Heard
+		}
+	}
+	return all
+}

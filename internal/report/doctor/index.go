@@ -1,0 +1,59 @@
+package doctor
+
+import (
+	"slices"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file finds what can concern one service, without reading what concerns the others. One fault
+// can take 1,000 services down, and just then somebody waits for mrkmctl status.
+
+// aliasIndex has the items of a list by their aliases. An item with the alias "" can concern each one.
+type aliasIndex[T any] struct {
+	items  []T
+	places map[string][]int
+}
+
+func newAliasIndex[T any](items []T, aliasesOf func(T) []string) aliasIndex[T] {
+	index := aliasIndex[T]{items: items, places: map[string][]int{}}
+	for i, item := range items {
+		for _, alias := range aliasesOf(item) {
+			index.places[alias] = append(index.places[alias], i)
+		}
+	}
+	return index
+}
+
+// about returns the items that can concern some aliases, in the order of the list.
+func (index aliasIndex[T]) about(aliases ...string) (items []T) {
+	places := slices.Clone(index.places[""])
+	for _, alias := range aliases {
+		places = append(places, index.places[alias]...)
+	}
+	slices.Sort(places)
+	for _, i := range slices.Compact(places) {
+		items = append(items, index.items[i])
+	}
+	return items
+}
+
+// aliasesOfProblem returns those that a problem can concern. The client check of any service can test a listener.
+func aliasesOfProblem(p problem.Problem) []string {
+	if p.Arguments["listener"] != "" {
+		return []string{""}
+	}
+	return append([]string{p.Alias}, p.Also...)
+}
+
+// indexFaults returns faults by their own aliases, and by those of their effects. Later changes of the list are not in it.
+func indexFaults(faults []*fault) aliasIndex[*fault] {
+	return newAliasIndex(slices.Clone(faults), func(f *fault) []string {
+		aliases := aliasesOfProblem(f.Problem)
+		for _, e := range f.effects {
+			aliases = append(aliases, e.alias)
+		}
+		slices.Sort(aliases)
+		return slices.Compact(aliases)
+	})
+}
