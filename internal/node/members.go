@@ -107,6 +107,9 @@ func (c *Core) noteOthers(v *catalog.View, was, is *catalog.Name) {
 		if seen := seenChange(was.Of(e.Owner), is.Of(e.Owner), m.Status); seen.Status != "" {
 			seen.Event, seen.Alias, seen.Peer = journal.Seen, is.Name(), e.Owner
 			c.journal.Add(seen)
+			if seen.Status == string(journal.Active) && !canServe(is.Of(e.Owner)[0].Record) { // its check has failed during the takeover
+				c.journal.Add(journal.Entry{Event: journal.Seen, Alias: is.Name(), Peer: e.Owner, Status: string(journal.Unhealthy)})
+			}
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 		}
 		results[alias] = s.result(now, t.state.ProvenCheck(alias))
 		remember(t.state, alias, q.Verdict)
-		t.witness.hear(alias, from, q.Verdict, results[alias].Error, now)
+		t.witness.hear(alias, from, q.Verdict, results[alias], now)
 	}
 	t.polled.Set()
 	return results

@@ -27,24 +27,27 @@ type notedVerdict struct {
 	heard  time.Time // last
 }
 
-// hear takes the verdict of a poll. It counts only while the tests of this host fail, too: failure is their error.
-func (w *witness) hear(alias string, active netip.Addr, v verdict, failure string, now time.Time) {
+// hear takes the verdict of a poll. It counts only while the tests of this host fail, too: own is their result.
+func (w *witness) hear(alias string, active netip.Addr, v verdict, own result, now time.Time) {
 	w.track(alias, active, v, now)
 	before, isNoted := w.noted[alias]
 	if isNoted && before.active != active {
 		w.end(alias, before.heard, now)
 		before, isNoted = notedVerdict{}, false
 	}
-	if v == (verdict{}) || failure == "" {
+	if v == (verdict{}) || own.Error == "" {
 		if isNoted {
 			w.end(alias, now, now)
 		}
 		return
 	}
+	if v.State == availability.Degraded { // the entry names this host, and before its failures it was another one
+		v.For = min(v.For, own.FailingFor)
+	}
 	if v.State != before.state {
 		w.journal.Add(journal.Entry{
 			Time: now, Event: journal.Tested, Alias: alias, Peer: active,
-			Status: v.State.String(), Unnoticed: v.For.Seconds(), Error: failure,
+			Status: v.State.String(), Unnoticed: v.For.Seconds(), Error: own.Error,
 		})
 	}
 	w.noted[alias] = notedVerdict{active: active, state: v.State, heard: now}

@@ -69,8 +69,7 @@ func (s *story) failsAgainSoon(o *outage) bool {
 		return false
 	}
 	soon := span{o.to.Add(lookDelay), o.to.Add(firstFailure)}
-	return slices.ContainsFunc(s.ofAlias, func(r *record) bool {
-		isHarm := r.state == availability.Down || r.state == availability.Degraded
-		return isHarm && !r.event.Entry.Vacant && r.event.Node == o.next.node && r.touches(soon)
+	return slices.ContainsFunc(s.allRecords(), func(r *record) bool {
+		return r.state.IsHarm() && !r.event.Entry.Vacant && r.event.Node == o.next.node && r.touches(soon)
 	})
 }

@@ -27,9 +27,8 @@ type record struct {
 
 // isHarm reports whether a host offered the subject, and a problem kept clients from getting it.
 func (r *record) isHarm() bool {
-	isBad := r.state == availability.Down || r.state == availability.Degraded
 	isOverruled := r.followed && r.to.Equal(r.from) // see [record.follow]
-	return isBad && !r.event.Entry.Vacant && !isOverruled
+	return r.state.IsHarm() && !r.event.Entry.Vacant && !isOverruled
 }
 
 // endsWithDaemon reports whether nobody has seen the state end.
@@ -158,6 +157,28 @@ func (r *record) line() *Event {
 // serviceRecords returns those of the alias, of all hosts.
 func (s *story) serviceRecords() []*record { return s.ofAlias }
 
+// allRecords returns them with what others have recorded for hosts whose journals are missing.
+func (s *story) allRecords() []*record { return slices.Concat(s.ofAlias, s.witnessed) }
+
+// wasOverAt reports whether the host of a harm had recorded by a time that the service is up again. The end
+// of a trouble is noted up to 5 s later than that, and never if the host is lost meanwhile.
+func (s *story) wasOverAt(p *trouble, at time.Time) bool {
+	own := selected(s.recordsOn(p.hosts[0]), func(r *record) bool { return r.from.Before(at) })
+	harm := last(own, func(r *record) bool { return r.hasCause(p.Code) && r.touches(p.span) })
+	isRecovery := func(r *record) bool { return r.state == availability.Up && r.from.Equal(harm.to) }
+	return harm != nil && len(p.hosts) == 1 && p.to.Sub(harm.to) <= 2*lookInterval && slices.ContainsFunc(own, isRecovery)
+}
+
+// extendHarmsToCrashes lets a harm last until its daemon has crashed. The last sign of life in its journal
+// can be 10 s older than the last heartbeat, and the service would count as up in between.
+func (s *story) extendHarmsToCrashes() {
+	for _, r := range s.serviceRecords() {
+		if run := r.event.run; run.crashed && r.isHarm() && r.endsWithDaemon() {
+			r.to = latest(r.to, s.crashTime(r.event.Node, run))
+		}
+	}
+}
+
 // recordsOn returns the states that a host has recorded of the alias, the oldest first.
 func (s *story) recordsOn(node netip.Addr) []*record {
 	return selected(s.serviceRecords(), func(r *record) bool { return r.event.Node == node && r.event.is(journal.State) })
@@ -188,7 +209,7 @@ func (s *story) withStates(node netip.Addr) span {
 // harms returns the times in which a host served the alias by its tenure, and has recorded this state.
 // A moment is none: a look comes later than the change of a tenure.
 func (s *story) harms(state availability.State) (all []*record) {
-	for _, r := range slices.Concat(s.serviceRecords(), s.witnessed) {
+	for _, r := range s.allRecords() {
 		if r.state == state && s.isDuringService(r) && !s.wasOnlyFeared(r) {
 			all = append(all, r)
 		}
@@ -222,11 +243,11 @@ func (s *story) degradations() (all []*record) {
 	return all
 }
 
-// followsDegradation reports whether a host had found a subject degraded until it was down. No client
+// followsDegradation reports whether the records of a subject have it degraded at a host until it was down. No client
 // may have been served then either.
-func (t *timeline) followsDegradation(subject availability.Subject, host netip.Addr, down time.Time) bool {
-	return slices.ContainsFunc(t.records[subject], func(r *record) bool {
-		isAdjacent := r.from.Before(down.Add(-lookDelay)) && r.to.After(down.Add(-lookDelay))
+func followsDegradation(records []*record, host netip.Addr, down time.Time) bool {
+	return slices.ContainsFunc(records, func(r *record) bool {
+		isAdjacent := r.from.Before(down.Add(-lookDelay)) && r.to.After(down.Add(-availability.HandOver))
 		return isAdjacent && r.state == availability.Degraded && r.event.Node == host
 	})
 }
@@ -272,7 +293,7 @@ func (s *story) addHarms() {
 			l.from, l.why = drain.Time, Reason{Code: Drained, Node: drain.Node, User: drain.Entry.User, Detail: drain.Entry.Note}
 		}
 		r.told = true
-		if l.to.Equal(r.event.run.to) && !r.followed {
+		if r.endsWithDaemon() {
 			l.to = r.event.run.back
 		}
 		for _, t := range s.tenures {

@@ -45,6 +45,7 @@ func (s *story) read() *story {
 	for _, node := range s.narrators() {
 		s.replay(node)
 	}
+	s.extendHarmsToCrashes()
 	s.addEarlyService()
 	s.watchOthers()
 	slices.SortStableFunc(s.tenures, func(a, b *tenure) int { return a.began().Compare(b.began()) })
@@ -206,7 +207,7 @@ func (s *story) addSilence(t *tenure) {
 	if back, isProved := s.heardAgainBeside(before.node, t.node, t.took.Time); isProved {
 		l.to = earliest(l.to, back)
 	}
-	if n := s.nodes[before.node]; before.seen && before.lasts() && t.lasts() && n != nil && n.Missing == NoResponse {
+	if n := s.nodes[before.node]; before.seen && before.lasts() && t.end.Code != Yielded && n != nil && n.Missing == NoResponse {
 		l.to = forever // it is still silent, and nobody has declared it dead yet
 	}
 	before.lapses = append(before.lapses, l)
@@ -275,15 +276,16 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 	}
 	_, sign := s.allCrashed(r)
 	// A host that was missed from then on may have lost the duty, and the end of its journal later.
+	heartbeat := s.lastHeartbeat(node, r.back)
 	if wasMissed := heard.After(r.to.Add(-unnoticed)); !wasMissed {
-		sign = latest(sign, s.lastHeartbeat(node, r.back))
+		sign = latest(sign, heartbeat)
 	}
 	isBound = heard.IsZero() && r.signed
 	switch {
 	case !heard.IsZero():
 	case !r.signed:
 		heard = r.back
-	case witnessed:
+	case witnessed && heartbeat.IsZero(): // a guess: others would have taken over, unless they were frozen
 		heard = bound
 	}
 	return latest(latest(r.to, sign), heard), isBound

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -224,7 +223,8 @@ func (s *story) unproved() (all []*outage) {
 // mayBeLonger reports whether nothing proves that clients were served just before or after what is certain of an outage.
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
-	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || s.followsDegradation(availability.OfService(s.alias), first.Node, o.from) {
+	wasDegraded := followsDegradation(s.allRecords(), first.Node, o.from)
+	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || wasDegraded {
 		return true
 	}
 	return s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {

@@ -21,7 +21,7 @@ func (s *story) testedRecords() (all []*record) {
 	for _, e := range selected(s.events, func(e *Event) bool { return e.is(journal.Tested) }) {
 		if before := latestOf[e.Node]; before != nil {
 			pollsEnded := e.Entry.Status == "" && e.Entry.Unnoticed > 0 // and no test has succeeded
-			if !pollsEnded || tenureOf[before].to.Sub(e.began()) > availability.HandOver {
+			if !pollsEnded || !s.endsWithPolls(tenureOf[before], e.began()) {
 				before.to = earliest(before.to, latest(before.from, e.began()))
 			}
 		}
@@ -38,6 +38,12 @@ func (s *story) testedRecords() (all []*record) {
 		latestOf[e.Node], tenureOf[r], all = r, t, append(all, r)
 	}
 	return all
+}
+
+// endsWithPolls reports whether a host was lost when its polls ended. If none takes over, its tenure lasts until gossip finds it dead.
+func (s *story) endsWithPolls(t *tenure, lastPoll time.Time) bool {
+	isSilent := t.lasts() && s.nodes[t.node] != nil && s.nodes[t.node].Missing == NoResponse
+	return t.to.Sub(lastPoll) <= availability.HandOver || isSilent && s.now.Sub(lastPoll) <= calm
 }
 
 // asEventOfActive returns the event of a tester as the active host would have recorded it.
