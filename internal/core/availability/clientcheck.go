@@ -86,7 +86,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	case c.ListenerDown && !c.HasSuccess():
 		all = append(all, c.listenerDown(failing))
 	case hasFailed && !c.HasSuccess():
-		all = append(all, c.stillUnreached())
+		all = append(all, StillUnreached(c.arguments(Test{}, nil), c.Before))
 	case c.WasDownHere && !c.HasSuccess() && len(unproven) == 0: // a changed check has a problem of its own
 		all = append(all, problem.Untested.With(c.arguments(Test{}, nil)))
 	}
@@ -141,9 +141,10 @@ func (c ClientCheck) listenerDown(failing []Test) problem.Problem {
 	return problem.TestedListenerDown.With(c.arguments(Test{Since: since}, nil))
 }
 
-func (c ClientCheck) stillUnreached() problem.Problem {
-	p := problem.StillUnreached.With(c.arguments(Test{}, nil))
-	if c.Before == Down {
+// StillUnreached returns the problem that keeps a service in the state which its latest tests have found.
+func StillUnreached(tests problem.Tests, found State) problem.Problem {
+	p := problem.StillUnreached.With(tests)
+	if found == Down {
 		p.Clients = problem.AllClients
 	}
 	return p

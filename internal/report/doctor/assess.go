@@ -91,6 +91,7 @@ func Assess(c Cluster) Assessment {
 		}
 		x.raised[h.Address] = newAliasIndex(h.Facts.Problems, aliasesOfProblem)
 	}
+	x.collectReported()
 	x.noteDrains()
 	x.noteOccupied()
 	for _, h := range c.Hosts {
@@ -120,6 +121,7 @@ func Assess(c Cluster) Assessment {
 	x.lackingListeners()
 	x.flapping()
 	x.ignoredNames()
+	x.witnessedHarms()
 	x.judgeSubjects()
 	x.deletedEverywhere()
 	x.missingResolvers()

@@ -63,7 +63,6 @@ func (x *search) collectReported() {
 
 // dateSubjects gives each standing the beginning that the hosts have recorded.
 func (x *search) dateSubjects() {
-	x.collectReported()
 	for subject, r := range x.reported {
 		s, isJudged := x.standings[subject]
 		if !isJudged {
@@ -123,7 +122,8 @@ func (r reported) extendAcrossHosts(s availability.Standing) availability.Standi
 	}
 	slices.SortFunc(ended, func(a, b availability.Period) int { return b.From.Compare(a.From) })
 	for _, p := range ended {
-		if s.State == p.State && p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver {
+		adjoins := p.From.Before(s.Since) && s.Since.Sub(p.To) <= availability.HandOver
+		if s.State == p.State && adjoins {
 			if certain := s.Since.Add(s.Unnoticed); certain.Sub(p.To) > availability.HandOver/2 { // clients may have been served in between
 				p.OrEarlier, p.Unnoticed = true, certain.Sub(p.From).Seconds()
 			}
@@ -133,7 +133,8 @@ func (r reported) extendAcrossHosts(s availability.Standing) availability.Standi
 	return s
 }
 
-// afterLastService lets no outage begin before a host has last served clients. Other hosts can miss a short service.
+// afterLastService lets no outage begin before a host has last served clients. Other hosts can miss a short
+// service, and one that was cut off a long one.
 func (r reported) afterLastService(s availability.Standing) availability.Standing {
 	for _, p := range r.lasting {
 		if p.AfterService && s.State == availability.Down && p.From.After(s.Since) {

@@ -215,22 +215,23 @@ func TestOutageAcrossThreeHosts(t *testing.T) {
 
 // Only the host that has released a service knows when that was.
 func TestOutageWithoutReportOfLastHost(t *testing.T) {
-	for fault, want := range map[string]string{
-		"untold web-1": "at least 60 s", "untold web-3": "60 s", "stopped web-1": "60 s",
-		`facts web-1 {"lost": [{"alias": "shop", "ago": 60}]}`:  "at least 60 s",
-		`facts web-1 {"lost": [{"alias": "shop", "ago": 300}]}`: "60 s",
+	const down = `"lasting": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:00Z"%s}]`
+	served := fmt.Sprintf(down, `, "after_service": true`)
+	for web1, want := range map[string]string{
+		"untold web-1": "at least 60 s", "stopped web-1": "at least 60 s",
+		"facts web-1 {" + fmt.Sprintf(down, "") + "}":                           "at least 60 s",
+		"facts web-1 {" + served + "}":                                          "60 s",
+		"facts web-1 {" + served + `, "lost": [{"alias": "shop", "ago": 60}]}`:  "at least 60 s",
+		"facts web-1 {" + served + `, "lost": [{"alias": "shop", "ago": 300}]}`: "60 s",
 	} {
 		s := newStory(t)
 		s.read("service shop web-1:inactive db-2:inactive")
 		s.read("service queue db-2:active")
-		s.read(`facts db-2 {"lasting": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:00Z"}]}`)
-		s.read(fault)
+		s.read("facts db-2 {" + fmt.Sprintf(down, "") + "}")
+		s.read(web1)
 		s.outcome()
-		for _, service := range s.Services {
-			service.Candidates[0].Activation = 1
-		}
 		if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for "+want {
-			t.Errorf("%s: %s", fault, got)
+			t.Errorf("%s: %s", web1, got)
 		}
 	}
 }

@@ -1,12 +1,10 @@
 package doctor
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"murakumo/internal/core/availability"
-	"murakumo/internal/core/roster"
 )
 
 // This file finds the states whose beginning is uncertain, so that the headline says so. Causes do not depend on that.
@@ -23,15 +21,15 @@ func (s Standing) beginsAfter(since, now time.Time) bool {
 	return !since.IsZero() && s.Since.Add(s.unnoticed).Sub(since) > max(smallDoubt, now.Sub(since)/10)
 }
 
-// withHedges returns a standing with what is uncertain about it. Only a service has candidates.
-func (x *search) withHedges(s availability.Standing, candidates []roster.Candidate) availability.Standing {
+// withHedges returns a standing with what is uncertain about it.
+func (x *search) withHedges(s availability.Standing) availability.Standing {
 	if !s.State.IsHarm() {
 		return s
 	}
 	r := x.reported[s.Subject]
 	_, isRecorded := r.first(s.State)
 	isTooNew := !isRecorded && x.Now.Sub(s.Since) < datedWithin // no host has compared it with the time before
-	s.OrEarlier = s.OrEarlier || isTooNew || r.isRelapse || r.hadHarmUntil(s.Since) || x.countsFromLateNews(s, candidates)
+	s.OrEarlier = s.OrEarlier || isTooNew || r.isRelapse || r.hadHarmUntil(s.Since) || x.lacksWitness(s, r)
 	if r.isRelapse {
 		s.Unnoticed = max(s.Unnoticed, shortPause)
 	}
@@ -46,18 +44,17 @@ func (r reported) hadHarmUntil(at time.Time) bool {
 	})
 }
 
-// countsFromLateNews reports whether an outage counts from the news of a release, which can be late: that host
-// does not respond, or the network has made it release, and clients may have been cut off for some seconds by then.
-func (x *search) countsFromLateNews(s availability.Standing, candidates []roster.Candidate) bool {
-	if !s.Vacant || s.Unnoticed > 0 || s.Since.IsZero() {
-		return false
+// lacksWitness reports whether an outage counts from a release, and no host says that it has served clients until then.
+// Other hosts see only the release. They miss a harm before it, and a host that was away without being replaced.
+func (x *search) lacksWitness(s availability.Standing, r reported) bool {
+	isWitness := func(p hostPeriod) bool {
+		return p.AfterService && p.From.Sub(s.Since).Abs() <= availability.HandOver && !x.noticedLossLate(x.hosts[p.host], s)
 	}
-	last := slices.MaxFunc(candidates, func(a, b roster.Candidate) int { return cmp.Compare(a.Activation, b.Activation) })
-	h := x.hosts[last.Address]
-	return last.Activation > 0 && !last.IsGone() && h != nil && (h.Untold != nil || h.Unanswered || x.noticedLossLate(h, s))
+	return s.Vacant && s.Unnoticed == 0 && !slices.ContainsFunc(r.lasting, isWitness)
 }
 
 // noticedLossLate reports whether a host has lost a service since about the beginning of its state, for a fault that no check has dated.
+// Clients may have been cut off for some seconds by then.
 func (x *search) noticedLossLate(h *Host, s availability.Standing) bool {
 	return slices.ContainsFunc(h.Facts.Lost, func(l Loss) bool {
 		return l.Alias == s.Name && l.Fault == "" && l.Ago <= (x.Now.Sub(s.Since)+availability.HandOver).Seconds()

@@ -8,7 +8,6 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/core/roster"
 )
 
 // This file lets package availability judge the cluster, and gives each state its findings.
@@ -125,12 +124,8 @@ func (x *search) subjects(findings []Finding) (all []Standing) {
 			causes[subject] = append(causes[subject], f)
 		}
 	}
-	candidates := map[availability.Subject][]roster.Candidate{}
-	for _, s := range x.Services {
-		candidates[availability.OfService(s.Name)] = s.Candidates
-	}
 	for subject, s := range x.standings {
-		s = x.withHedges(s, candidates[subject])
+		s = x.withHedges(s)
 		standing := Standing{Subject: subject, State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, unnoticed: s.Unnoticed, Causes: causes[subject]}
 		standing.OrLater = standing.beginsAfter(s.Since, x.Now)
 		slices.SortStableFunc(standing.Causes, compareCauseFirst)

@@ -195,6 +195,7 @@ func (s *States) Update(look Look) []Entry {
 			c.afterService = isVacantToOthers && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
 			c.bridge(before)
+			c.afterService = c.afterService || look.ServedHere[c.Name] && s.endsLongService(c, before)
 		}
 		next[c.Subject] = c.noted
 		changes = append(changes, c)
@@ -299,6 +300,12 @@ func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool 
 	served := c.changed.Sub(s.tookOver[c.Subject])
 	followsDoubt := before.state == availability.Degraded && c.changed.Sub(before.since) > time.Second
 	return !followsDoubt && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
+}
+
+// endsLongService reports whether an outage has begun at a host that had served for long enough to notice a fault.
+func (s *States) endsLongService(c change, before noted) bool {
+	hasServed := before.isServed() && c.since.Sub(before.backTo) >= noticing
+	return c.Kind == availability.Service && c.state == availability.Down && hasServed && c.since.Sub(s.tookOver[c.Subject]) >= noticing
 }
 
 // noteEnd takes the state of a subject that has ended.
