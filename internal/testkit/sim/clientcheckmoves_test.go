@@ -138,6 +138,7 @@ func TestMoveEndsFirewall(t *testing.T) {
 // TestDegradedAcrossAMove: a move that helps nobody does not make the fault younger.
 func TestDegradedAcrossAMove(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		time.Sleep(noticed) // the first host has served for long enough to know the beginning
 		next, began := c.Hosts[1], time.Now()
 		setWayOf(c, c.Hosts[2], sim.Refused)
 		time.Sleep(20 * time.Second)
@@ -181,7 +182,7 @@ func TestNewFaultSoonAfterAMove(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		setWayOf(c, c.Hosts[2], sim.Refused)
 		time.Sleep(noticed)
-		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for 4 s")
+		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for at least 4 s")
 		return next
 	})
 }

@@ -136,7 +136,7 @@ func (o *outages) ask(away *sim.Host) {
 			}
 			for _, r := range i.Reasons {
 				if !o.isTrue(r, away) {
-					o.t.Fatalf("%s shows a reason that was not injected, %+v, without %v:\n%s\n\n%s\n%s", h.Addr, r, away != nil, strings.Join(o.story, "\n"), i.Text(), o.journals())
+					o.t.Fatalf("%s shows a reason that was not injected, %+v, without %v:\n%s\n\n%s\n%s", h.Addr, r, away != nil, strings.Join(o.story, "\n"), i.Text(), journalsOf(o.Cluster))
 				}
 			}
 		}
@@ -144,7 +144,7 @@ func (o *outages) ask(away *sim.Host) {
 			if away != nil {
 				o.did("asked without %s", away.Addr)
 			}
-			o.t.Fatalf("%s shows outages of %v, but the service was down for %v, -%v +%v:\n%s\n\n%s\n%s", h.Addr, shown, out, o.less, o.more, strings.Join(o.story, "\n"), past.Text(), o.journals())
+			o.t.Fatalf("%s shows outages of %v, but the service was down for %v, -%v +%v:\n%s\n\n%s\n%s", h.Addr, shown, out, o.less, o.more, strings.Join(o.story, "\n"), past.Text(), journalsOf(o.Cluster))
 		}
 	}
 }
@@ -506,10 +506,10 @@ func (o *outages) did(format string, args ...any) {
 	o.story = append(o.story, time.Now().UTC().Format("15:04:05.000 ")+fmt.Sprintf(format, args...)+fmt.Sprintf(" (out for %v)", o.out()))
 }
 
-// journals returns the entries of all hosts in the order of their times, for a story in internal/report/why/testdata/past.
-func (o *outages) journals() string {
+// journalsOf returns the entries of all hosts in the order of their times, for a story in internal/report/why/testdata/past.
+func journalsOf(c *sim.Cluster) string {
 	var all []string
-	for _, h := range o.Hosts {
+	for _, h := range c.Hosts {
 		for _, e := range h.Journal() {
 			all = append(all, fmt.Sprintf("%s %s %s reason=%s cause=%s by=%v peer=%v status=%s number=%d follows=%d unnoticed=%.1f took=%.1f error=%q", e.Time.Format("15:04:05.000"), h.File().Host.Name, e.Event, e.Reason, e.Cause.Code, e.Cause.Node, e.Peer, e.Status, e.Transition, e.Cause.Transition, e.Unnoticed, e.Seconds, e.Error))
 		}

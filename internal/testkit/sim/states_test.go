@@ -432,11 +432,11 @@ func TestNameLosesItsHosts(t *testing.T) {
 	fails, dies := func(c *sim.Cluster) { c.Hosts[0].Break() }, func(c *sim.Cluster) { c.Hosts[1].Kill() }
 	for name, story := range map[string]struct {
 		first, last func(*sim.Cluster)
-		isLate      bool
+		isLate      bool // or may be: that host cannot say whether it has served until its end
 	}{
 		"the last one dies":  {fails, dies, true},
 		"the last one fails": {dies, fails, false},
-		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }, false},
+		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -1,0 +1,369 @@
+package sim_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"murakumo/internal/database/modelserver"
+	"murakumo/internal/host/systemd"
+	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/sim"
+)
+
+// TestRandomNight lets faults begin and end within seconds of each other, while a client makes requests. That client
+// judges each status about once a second, and the history now and then: see nightjudge_test.go.
+// `go test -run TestRandomNight -runs 1000` runs more clusters.
+func TestRandomNight(t *testing.T) {
+	needs.Long(t)
+	randomStories(t, needs.Size(len(nightSetups), len(nightSetups), 100), func(t *testing.T, seed uint64) {
+		n := newNight(t, nightSetups[seed%uint64(len(nightSetups))], seed%4 > 0, seed)
+		defer n.Stop()
+		for range 8 {
+			n.change()
+			n.watch(n.pause())
+			if n.random.IntN(4) == 0 {
+				n.judgeHistory()
+			}
+		}
+		for len(n.lasting()) > 0 {
+			n.repair(n.lasting()[0])
+			n.watch(n.pause())
+		}
+		n.watch(15 * time.Second)
+		n.judgeHistory()
+	})
+}
+
+// trouble is a kind of fault, as the story of a failed test has it.
+type trouble string
+
+const (
+	portRefuses   trouble = "a firewall refuses clients"
+	portDrops     trouble = "a firewall drops clients"
+	badRelease    trouble = "the service answers with an error"
+	serviceCrash  trouble = "the service has crashed"
+	unitCrash     trouble = "a unit has crashed, and does not start"
+	serverCrash   trouble = "the database server has crashed"
+	serverHang    trouble = "the database server hangs"
+	hookFailure   trouble = "on-activate fails"
+	powerLoss     trouble = "the power is off"
+	daemonStop    trouble = "the daemon is stopped"
+	daemonRestart trouble = "the daemon restarts"
+	cableLoss     trouble = "the cable is pulled"
+	switchFault   trouble = "the port of the switch forwards nothing"
+	serviceFreeze trouble = "the service is frozen"
+	hostDrain     trouble = "the host is drained"
+)
+
+var (
+	// ofAnyHost can hit each set-up, and ofClients only one in which a client check can see them.
+	ofAnyHost = []trouble{powerLoss, powerLoss, daemonStop, cableLoss, switchFault, hostDrain, serviceFreeze}
+	ofClients = []trouble{portRefuses, portDrops, badRelease}
+	// absences hit one host at a time, so that the others have a quorum.
+	absences = []trouble{powerLoss, daemonStop, daemonRestart, cableLoss, switchFault}
+	// deployed can hit all hosts at once.
+	deployed = []trouble{badRelease, serviceCrash, unitCrash, hookFailure}
+)
+
+// nightSetup is a kind of service, with the faults that only it has.
+type nightSetup struct {
+	name     string
+	write    func(*testing.T, *sim.Cluster)
+	troubles []trouble
+}
+
+var nightSetups = []nightSetup{plainSetup, exclusiveSetup, hooksSetup, unitsSetup, databaseSetup}
+
+var (
+	plainSetup     = nightSetup{"plain", func(_ *testing.T, c *sim.Cluster) { c.OneActive() }, []trouble{serviceCrash, serviceCrash}}
+	exclusiveSetup = nightSetup{"exclusive", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); c.Exclusive() }, []trouble{serviceCrash, serviceCrash}}
+	hooksSetup     = nightSetup{"hooks", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); attaches(c) }, []trouble{serviceCrash, hookFailure}}
+	unitsSetup     = nightSetup{"units", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); c.Exclusive(); c.WithUnits(false) }, []trouble{unitCrash, unitCrash}}
+	databaseSetup  = nightSetup{"database", func(t *testing.T, c *sim.Cluster) { newDatabaseStory(t, c) }, []trouble{serverCrash, serverHang}}
+)
+
+// nightFault is a trouble of a host.
+type nightFault struct {
+	trouble
+	host     *sim.Host
+	from, to time.Time // to is zero while it lasts
+	undo     func()
+}
+
+// night is a cluster of which a test knows the faults, and what a client has got.
+type night struct {
+	*sim.Cluster
+	t        *testing.T
+	random   *rand.Rand
+	troubles []trouble
+	begin    time.Time
+
+	mu     sync.Mutex // guards what follows
+	faults []*nightFault
+	got    []outcome // a request for each requestEvery since begin
+	story  []string
+}
+
+const requestEvery = 50 * time.Millisecond
+
+// newNight returns a cluster that has served for a while. isTested gives it a client check.
+func newNight(t *testing.T, setup nightSetup, isTested bool, seed uint64) *night {
+	n := &night{Cluster: sim.NewSeededCluster(t, 3, seed), t: t, random: rand.New(rand.NewPCG(seed, 1))}
+	setup.write(t, n.Cluster)
+	n.troubles = slices.Concat(ofAnyHost, setup.troubles)
+	if isTested {
+		clientCheck(goodCheck)(n.Cluster)
+		n.World.SetWays(func(from, _ *sim.Host) sim.Way { return n.way(from) })
+		n.troubles = append(n.troubles, ofClients...)
+	}
+	if n.Database != nil {
+		(&databaseStory{Cluster: n.Cluster, t: t}).setUp()
+	} else {
+		n.Start()
+	}
+	n.Within(20*time.Second, "the master is active", func() string { return n.Acts(n.Hosts[0]) })
+	time.Sleep(10 * time.Second)
+	n.begin = time.Now()
+	n.note("%s, client-check: %v", setup.name, isTested)
+	go n.request(t.Context().Done())
+	time.Sleep(5 * time.Second)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log("\n" + strings.Join(n.story, "\n") + "\n\n" + journalsOf(n.Cluster))
+		}
+	})
+	return n
+}
+
+func (n *night) note(format string, args ...any) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.story = append(n.story, time.Now().UTC().Format("15:04:05.0 ")+fmt.Sprintf(format, args...))
+}
+
+func nameOf(h *sim.Host) string { return h.File().Host.Name }
+
+func (n *night) lasting() []*nightFault {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(n.faults), func(f *nightFault) bool { return !f.to.IsZero() })
+}
+
+func (n *night) has(h *sim.Host, troubles ...trouble) bool {
+	return slices.ContainsFunc(n.lasting(), func(f *nightFault) bool { return f.host == h && slices.Contains(troubles, f.trouble) })
+}
+
+// holder returns the host that gets the packets for the virtual IP, or nil.
+func (n *night) holder() *sim.Host {
+	for _, h := range n.Hosts {
+		if slices.Contains(n.World.VIPHolders(), h.Addr) && !n.has(h, cableLoss, switchFault) {
+			return h
+		}
+	}
+	return nil
+}
+
+// way returns what a request gets now. from is a tester, or nil for the client.
+func (n *night) way(from *sim.Host) sim.Way {
+	switch h := n.holder(); {
+	case h == nil, n.has(from, cableLoss, switchFault), n.has(h, portDrops):
+		return sim.Dropped
+	case n.has(h, portRefuses), !n.runsService(h):
+		return sim.Refused
+	case n.Database != nil && n.Database.Server(h).Hung:
+		return sim.Dropped
+	case n.has(h, badRelease):
+		return sim.Rejected
+	}
+	return sim.Served
+}
+
+func (n *night) runsService(h *sim.Host) bool {
+	switch {
+	case n.Database != nil:
+		server := n.Database.Server(h)
+		return server.IsWritable()
+	case slices.Contains(n.troubles, unitCrash):
+		runs := false
+		h.EditUnit("server", func(u *sim.Unit) { runs = u.State == systemd.Running })
+		return runs
+	}
+	return h.Works()
+}
+
+// outcome is what a request of the client has got.
+type outcome string
+
+const (
+	clientServed outcome = "is served"
+	clientFails  outcome = "fails"
+	// clientMayWait is that of a primary without a replica that works. Commits wait until it goes on alone.
+	clientMayWait outcome = "may wait"
+)
+
+func (n *night) outcome() outcome {
+	confirms := func(h *sim.Host) bool {
+		server := n.Database.Server(h)
+		return server.Up && !server.Hung && server.Source != modelserver.Nobody && !n.has(h, absences...)
+	}
+	hasWaitingCommits := func(h *sim.Host) bool {
+		server := n.Database.Server(h)
+		return server.IsWritable() && server.Confirmed < server.Log.Len
+	}
+	switch {
+	case n.way(nil) != sim.Served:
+		return clientFails
+	case n.Database != nil && (!slices.ContainsFunc(n.Hosts, confirms) || slices.ContainsFunc(n.Hosts, hasWaitingCommits)):
+		return clientMayWait
+	}
+	return clientServed
+}
+
+// request is the client.
+func (n *night) request(end <-chan struct{}) {
+	for before := clientServed; ; {
+		got := n.outcome()
+		n.mu.Lock()
+		n.got = append(n.got, got)
+		n.mu.Unlock()
+		if got != before {
+			n.note("    the client %s at %v", got, n.World.VIPHolders())
+		}
+		before = got
+		select {
+		case <-end:
+			return
+		case <-time.After(requestEvery):
+		}
+	}
+}
+
+// pause returns the time until the next change. Most are shorter than a takeover and its first tests.
+func (n *night) pause() time.Duration {
+	longest := []time.Duration{3 * time.Second, 8 * time.Second, 25 * time.Second}[n.random.IntN(3)]
+	return time.Second/2 + time.Duration(n.random.Int64N(int64(longest)))
+}
+
+// change begins or ends a fault, mostly on the active host, or moves the service, or restarts a daemon.
+func (n *night) change() {
+	h, trouble, lasting := n.Hosts[n.random.IntN(len(n.Hosts))], n.troubles[n.random.IntN(len(n.troubles))], n.lasting()
+	if holder := n.holder(); holder != nil && n.random.IntN(3) > 0 {
+		h = holder
+	}
+	isAway := func(h *sim.Host) bool { return n.has(h, absences...) }
+	isSecondAbsence := slices.Contains(absences, trouble) && slices.ContainsFunc(n.Hosts, isAway)
+	switch {
+	case n.random.IntN(4) < len(lasting), isAway(h), n.has(h, trouble), isSecondAbsence:
+		n.repair(lasting[n.random.IntN(len(lasting))])
+	case n.random.IntN(8) == 0:
+		to := nameOf(n.Hosts[n.random.IntN(len(n.Hosts))])
+		n.note("move to %s", to)
+		n.order(h, control.Order{Action: "move", Alias: sim.Service, To: to})
+	case n.random.IntN(10) == 0:
+		n.repair(n.inject(daemonRestart, h))
+	case slices.Contains(deployed, trouble) && n.random.IntN(2) == 0:
+		n.deploy(trouble)
+	default:
+		n.inject(trouble, h)
+	}
+}
+
+// deploy brings a trouble to all hosts.
+func (n *night) deploy(trouble trouble) {
+	for _, h := range n.Hosts {
+		if !n.has(h, trouble) {
+			n.inject(trouble, h)
+		}
+	}
+}
+
+func (n *night) order(h *sim.Host, o control.Order) {
+	ctx, cancel := context.WithTimeout(n.t.Context(), 3*time.Second)
+	defer cancel()
+	if _, err := h.Core().Order(ctx, o); err != nil {
+		n.note("    %v", err)
+	}
+}
+
+// bootTakes is how long a host is off at least.
+const bootTakes = 10 * time.Second
+
+func (n *night) inject(trouble trouble, h *sim.Host) *nightFault {
+	f := &nightFault{trouble: trouble, host: h, from: time.Now(), undo: func() {}}
+	n.note("%s: %s", nameOf(h), trouble)
+	n.mu.Lock()
+	n.faults = append(n.faults, f)
+	n.mu.Unlock()
+	switch trouble {
+	case serviceCrash:
+		h.Break()
+		f.undo = h.Mend
+	case unitCrash:
+		h.EditUnit("server", func(u *sim.Unit) { kill(u); u.StartFails = "no license" })
+		f.undo = func() { h.EditUnit("server", func(u *sim.Unit) { u.StartFails = "" }) }
+	case serverCrash:
+		n.Database.KillServer(h)
+	case serverHang:
+		n.Database.Hang(h)
+		f.undo = func() { n.Database.Resume(h) }
+	case hookFailure:
+		h.FailHooks(true)
+		f.undo = func() { h.FailHooks(false) }
+	case powerLoss:
+		h.Kill()
+		f.undo = func() { n.watch(time.Until(f.from.Add(bootTakes))); h.Start() }
+	case daemonRestart:
+		h.Pause()
+		f.undo = h.Start
+	case daemonStop:
+		h.Shutdown()
+		f.undo = h.Start
+	case cableLoss:
+		f.undo = h.Unplug()
+	case switchFault:
+		f.undo = n.Net.Cut(func(from, to netip.Addr) bool { return from != to && (from == h.Addr || to == h.Addr) })
+	case serviceFreeze:
+		n.order(h, control.Order{Action: "freeze", Alias: sim.Service})
+		f.undo = func() { n.order(n.anyHost(), control.Order{Action: "unfreeze", Alias: sim.Service}) }
+	case hostDrain:
+		n.order(h, control.Order{Action: "drain"})
+		f.undo = func() { n.order(h, control.Order{Action: "undrain"}) }
+	}
+	return f
+}
+
+// repair ends a fault. Only a daemon that runs can end its drain.
+func (n *night) repair(f *nightFault) {
+	for _, other := range n.lasting() {
+		if f.trouble == hostDrain && other.host == f.host && slices.Contains(absences, other.trouble) {
+			f = other
+		}
+	}
+	f.undo()
+	n.note("%s: no longer: %s", nameOf(f.host), f.trouble)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	f.to = time.Now()
+}
+
+// anyHost returns one on which an operator can log in.
+func (n *night) anyHost() *sim.Host {
+	hosts := slices.DeleteFunc(slices.Clone(n.Hosts), func(h *sim.Host) bool { return n.has(h, absences...) })
+	return hosts[n.random.IntN(len(hosts))]
+}
+
+// watch lets time pass, and judges the status meanwhile.
+func (n *night) watch(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		time.Sleep(min(time.Until(end), time.Second))
+		n.judgeStatus()
+	}
+}

@@ -1,0 +1,193 @@
+package sim_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/journal"
+	"murakumo/internal/report/why"
+	"murakumo/internal/testkit/sim"
+)
+
+// This file compares the reports of TestRandomNight with what its client has got.
+
+const (
+	// faultShows is how long a state may lag behind a fault: two tests that time out, or a takeover, and the age of facts.
+	faultShows = 6 * time.Second
+	// repairShows is that time for a repair: two good checks, and the age of facts.
+	repairShows = 4 * time.Second
+	// inexact is by how much a beginning or an end may be wrong without a hedge: two intervals of a check, and a poll.
+	inexact = 2500 * time.Millisecond
+)
+
+// blames has words of causes, with the faults of which they are true.
+var blames = map[string][]trouble{
+	"access denied": {badRelease},
+	"is dead":       {powerLoss, cableLoss, switchFault},
+	"is drained":    {hostDrain},
+	"is stopped":    {daemonStop},
+	"no license":    {unitCrash},
+	"lost power":    {powerLoss},
+	"link of eth0":  {cableLoss},
+}
+
+// wrong fails the test. Its story has the report.
+func (n *night) wrong(format string, args ...any) {
+	n.note("WRONG: "+format, args...)
+	n.t.Fail()
+}
+
+// timeOf returns for how long the client has got one of some outcomes between two times.
+func (n *night) timeOf(from, to time.Time, outcomes ...outcome) (sum time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	first, last := int(from.Sub(n.begin)/requestEvery), int(to.Sub(n.begin)/requestEvery)
+	for i := max(0, first); i <= min(len(n.got)-1, last); i++ {
+		if slices.Contains(outcomes, n.got[i]) {
+			sum += requestEvery
+		}
+	}
+	return sum
+}
+
+func (n *night) failedAlways(from, to time.Time) bool {
+	return n.timeOf(from, to, clientServed, clientMayWait) == 0
+}
+func (n *night) servedAlways(from, to time.Time) bool {
+	return n.timeOf(from, to, clientFails, clientMayWait) == 0
+}
+
+// isNewlyActive reports whether a host has just begun to serve, by its own checks.
+func (n *night) isNewlyActive(within time.Duration) bool {
+	begins := func(e journal.Entry) bool {
+		isBeginning := slices.Contains([]journal.Event{journal.Active, journal.Healthy, journal.Reachable, journal.Started}, e.Event)
+		return isBeginning && time.Since(e.Time) < within
+	}
+	return slices.ContainsFunc(n.Hosts, func(h *sim.Host) bool { return slices.ContainsFunc(h.Journal(), begins) })
+}
+
+// beginsAbsence reports whether a host went away at about a time.
+func (n *night) beginsAbsence(at time.Time) bool {
+	return slices.ContainsFunc(n.faults, func(f *nightFault) bool {
+		return slices.Contains(absences, f.trouble) && f.from.Sub(at).Abs() < time.Second
+	})
+}
+
+// isInvented reports whether a cause names a fault that its host did not have between two times. Without a host, any host counts.
+func (n *night) isInvented(cause, host string, from, to time.Time) bool {
+	for words, troubles := range blames {
+		had := func(f *nightFault) bool {
+			isThere := host == "" || host == nameOf(f.host) || host == f.host.Addr.String()
+			return isThere && slices.Contains(troubles, f.trouble) && !f.from.After(to) && !cmp.Or(f.to, to).Before(from)
+		}
+		if strings.Contains(cause, words) && !slices.ContainsFunc(n.faults, had) {
+			return true
+		}
+	}
+	return false
+}
+
+func (n *night) judgeStatus() {
+	h := n.anyHost()
+	a := h.Core().Assess(n.t.Context())
+	now, v, state := time.Now(), a.Verdict(), a.Standing(availability.OfService(sim.Service)).State
+	said := fmt.Sprintf("%s says %s: %s", nameOf(h), v.Level, v.Headline(now))
+	for _, c := range v.Causes {
+		said += " | " + c.Cause
+	}
+	n.note("        %s", said)
+	switch {
+	case state == availability.Up && n.failedAlways(now.Add(-faultShows), now) && !n.isNewlyActive(faultShows):
+		n.wrong("no client is served")
+	case state.IsHarm() && n.servedAlways(now.Add(-repairShows), now):
+		n.wrong("all clients are served")
+	case state.IsHarm() && !v.Since.IsZero() && n.failedAlways(now.Add(-repairShows), now) && !n.isNewlyActive(time.Second/2):
+		n.judgeLength(v, now)
+	}
+	for _, c := range v.Causes {
+		since := now.Add(-faultShows)
+		if c.Code == problem.TakeoverFailed.Code { // it is about the past
+			since = n.begin
+		}
+		if n.isInvented(c.Cause, c.Host, since, now) {
+			n.wrong("this cause is invented: %s", c.Cause)
+		}
+	}
+}
+
+// judgeLength judges the headline of an outage.
+func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
+	if !v.OrEarlier && n.failedAlways(v.Since.Add(-inexact), v.Since) {
+		n.wrong("the outage is older")
+	}
+	if served := n.timeOf(v.Since, now, clientServed); !v.OrLater && served > max(3*time.Second, now.Sub(v.Since)/10) {
+		n.wrong("clients were served for %v of that time", served)
+	}
+}
+
+func (n *night) judgeHistory() why.History {
+	h := n.anyHost()
+	past, noted := historyOn(n.t, h, sim.Service, n.begin), len(n.story)
+	for _, in := range past.Incidents {
+		n.judgeIncident(in, past)
+	}
+	n.judgeUptime(past)
+	if len(n.story) > noted {
+		n.note("history on %s:\n%s", nameOf(h), past.Text())
+	}
+	return past
+}
+
+func (n *night) judgeIncident(in why.Incident, past why.History) {
+	end := cmp.Or(in.End, past.Until)
+	for i, r := range in.Reasons {
+		until := end
+		if strings.Contains(in.Causes[i], "or just afterwards") {
+			until = end.Add(faultShows)
+		}
+		if n.isInvented(in.Causes[i], r.Node.String(), in.Begin.Add(-inexact), until) {
+			n.wrong("%s, and this cause is invented: %s", in.Title, in.Causes[i])
+		}
+	}
+	if in.Out == 0 {
+		return
+	}
+	failed := n.timeOf(in.Begin, end, clientFails, clientMayWait)
+	if told := time.Duration(in.Out * float64(time.Second)); !in.AtMost && told-failed > time.Duration(in.Times)*inexact {
+		n.wrong("%s, and the client failed for %v", in.Title, failed)
+	}
+	unrecorded := inexact
+	if n.beginsAbsence(in.Begin) { // docs/limits.md: a host that is lost in the first seconds of another fault
+		unrecorded = repairShows
+	}
+	if !in.Unsure && n.failedAlways(in.Begin.Add(-unrecorded), in.Begin) {
+		n.wrong("%s, and it began earlier", in.Title)
+	}
+	if !in.Unsure && past.Until.Sub(end) > faultShows && n.failedAlways(end, end.Add(inexact)) {
+		n.wrong("%s, and it ended later", in.Title)
+	}
+}
+
+// judgeUptime looks for a time that counts as up, and in which the client failed.
+func (n *night) judgeUptime(past why.History) {
+	var failing time.Duration
+	for at := n.begin; past.Until.Sub(at) > faultShows; at = at.Add(requestEvery) {
+		covers := func(from, to time.Time) bool { return !at.Before(from) && at.Before(cmp.Or(to, past.Until)) }
+		isTold := slices.ContainsFunc(past.Periods, func(p availability.Period) bool { return covers(p.From, p.To) })
+		for _, u := range past.Uptimes {
+			isTold = isTold || slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
+		}
+		if failing += requestEvery; isTold || !n.failedAlways(at, at) {
+			failing = 0
+		}
+		if failing == repairShows {
+			n.wrong("the client failed until %s, and that time counts as up", at.UTC().Format(time.TimeOnly))
+		}
+	}
+}

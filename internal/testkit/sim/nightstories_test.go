@@ -1,0 +1,176 @@
+package sim_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
+	"murakumo/internal/testkit/sim"
+)
+
+// These stories have overlaps that TestRandomNight meets only rarely. Its client judges them, too.
+
+// tellNight runs a story about a service with a client check. It begins just after a sign of life in the first host's journal.
+func tellNight(t *testing.T, setup nightSetup, story func(n *night, active *sim.Host)) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, setup, true, 1)
+		defer n.Stop()
+		started := n.Hosts[0].Journal()[0].Time
+		time.Sleep(journal.AliveEvery - time.Since(started)%journal.AliveEvery)
+		story(n, n.Hosts[0])
+	})
+}
+
+func (n *night) wantHistory(words ...string) {
+	n.t.Helper()
+	wantWords(n.t, n.judgeHistory().Text(), words...)
+}
+
+func (n *night) wantHeadline(h *sim.Host, words ...string) {
+	n.t.Helper()
+	wantWords(n.t, h.Core().Assess(n.t.Context()).Verdict().Headline(time.Now()), words...)
+}
+
+// A change of the error is the last that the host has written.
+func TestOutageIsLastEntry(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(portRefuses, active)
+		time.Sleep(journal.AliveEvery)
+		n.inject(portDrops, active)
+		time.Sleep(journal.AliveEvery - time.Second)
+		n.repair(n.inject(powerLoss, active))
+		n.watch(10 * time.Second)
+		n.wantHistory("1 outage", "connection refused", "lost power")
+	})
+}
+
+// The next host takes over while the history waits for the journal of the dead one.
+func TestHistoryDuringTakeover(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		refusal := n.inject(portRefuses, active)
+		n.watch(15 * time.Second)
+		n.repair(refusal)
+		n.watch(10 * time.Second)
+		n.inject(powerLoss, active)
+		time.Sleep(2 * time.Second)
+		n.wantHistory("2 outages", "connection refused", "server-01 was silent")
+	})
+}
+
+// Gossip has not found the active host dead yet, and no other one has replaced it.
+func TestOutageLastsBeforeHostCountsAsDead(t *testing.T) {
+	for name, prevent := range map[string]func(*night){
+		"frozen":     func(n *night) { n.inject(serviceFreeze, n.Hosts[1]) },
+		"hooks fail": func(n *night) { n.deploy(hookFailure) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			tellNight(t, hooksSetup, func(n *night, active *sim.Host) {
+				prevent(n)
+				n.inject(portRefuses, active)
+				n.watch(15 * time.Second)
+				n.inject(powerLoss, active)
+				n.watch(6 * time.Second)
+				n.wantHistory("mysql-server is down", "connection refused", "!was down")
+			})
+		})
+	}
+}
+
+// The host that looks has only facts from before the outage.
+func TestOutdatedFactsOfLostHost(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.wantHeadline(n.Hosts[1], "works")
+		n.inject(portRefuses, active)
+		time.Sleep(5 * time.Second)
+		n.inject(powerLoss, active)
+		time.Sleep(time.Second)
+		n.wantHeadline(n.Hosts[1], "is DOWN for")
+	})
+}
+
+// The host has recorded that the service is up, and not yet that the problem is over.
+func TestNextOutageInheritsNoError(t *testing.T) {
+	for _, loss := range []trouble{powerLoss, cableLoss} {
+		tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+			release := n.inject(badRelease, active)
+			n.watch(15 * time.Second)
+			n.repair(release)
+			time.Sleep(4 * time.Second)
+			lost := n.inject(loss, active)
+			n.watch(10 * time.Second)
+			n.repair(lost)
+			n.watch(10 * time.Second)
+			n.wantHistory("2 outages", "!meanwhile")
+		})
+	}
+}
+
+// Nobody takes over, and the host is back before gossip misses it.
+func TestRebootDuringFreeze(t *testing.T) {
+	tellNight(t, exclusiveSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		n.repair(n.inject(powerLoss, active))
+		n.watch(20 * time.Second)
+		n.wantHistory("1 outage", "lost power", "frozen")
+	})
+}
+
+// The check of the next host fails while its hook runs, so it never serves. Then its journal is lost.
+func TestTakeoverOfUnhealthyHost(t *testing.T) {
+	tellNight(t, hooksSetup, func(n *night, _ *sim.Host) {
+		next := n.Hosts[1]
+		time.Sleep(700 * time.Millisecond) // the next check is that of the active host
+		n.deploy(serviceCrash)
+		n.watch(15 * time.Second)
+		if n.holder() != next {
+			t.Fatal("the story needs a takeover")
+		}
+		n.inject(powerLoss, next)
+		n.watch(15 * time.Second)
+		n.wantHistory("1 outage")
+	})
+}
+
+// A host that was cut off has missed the time in which another one served.
+func TestReturningHostProlongsNoOutage(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(portDrops, active)
+		n.watch(8 * time.Second)
+		cut := n.inject(cableLoss, active)
+		time.Sleep(10500 * time.Millisecond) // it does not know yet that it is isolated
+		n.inject(badRelease, n.Hosts[1])
+		time.Sleep(2500 * time.Millisecond)
+		n.repair(cut)
+		n.watch(8 * time.Second)
+		n.wantHeadline(n.Hosts[2], "is DOWN for at least")
+	})
+}
+
+// The only tester that is left finds the fault on the next host, too.
+func TestDegradedAfterTakeover(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(portDrops, n.Hosts[1])
+		n.inject(powerLoss, active)
+		n.watch(20 * time.Second)
+		n.wantHeadline(n.Hosts[2], "is degraded for at least")
+	})
+}
+
+// A tester returns while another one fails. The history blames it for no time in which it did not test.
+func TestReturningTesterIsNotBlamed(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		away := n.inject(daemonStop, n.Hosts[2])
+		n.inject(portRefuses, active)
+		n.watch(10 * time.Second)
+		n.repair(away)
+		n.watch(10 * time.Second)
+		if state := stateOn(t, active); state != availability.Down {
+			t.Fatalf("with two testers, the service is %v", state)
+		}
+		n.inject(powerLoss, active)
+		n.watch(15 * time.Second)
+		n.wantHistory("server-02 cannot reach", "!server-03 cannot reach", "was down for at least")
+	})
+}
