@@ -21,6 +21,10 @@ const (
 	minGap = testInterval / 2
 	// forgetAfter is the longest time between two polls of one series.
 	forgetAfter = 3 * testInterval
+	// maxDelay leaves a test some time before the poll that gets its result. delayStep is its golden section, so
+	// the delays spread evenly, and share no period with clients.
+	maxDelay  = 300 * time.Millisecond
+	delayStep = 185_410 * time.Microsecond
 )
 
 // Tester runs client checks for the active hosts that poll it. Without polls, it does nothing.
@@ -42,6 +46,7 @@ type series struct {
 	// wanted is when a poll last asked for a test, and isDue reports that this test has not begun.
 	wanted time.Time
 	isDue  bool
+	delay  time.Duration // see [series.nextDelay]
 
 	// latest is the beginning of the latest test that has ended, and err its result.
 	latest time.Time
@@ -126,7 +131,8 @@ func (t *Tester) Run(ctx context.Context) error {
 		for alias, s := range t.series {
 			if c := t.checks[alias]; s.isDue {
 				s.isDue = false
-				testing.Go(func() { t.test(ctx, c, s) })
+				delay := s.nextDelay()
+				testing.Go(func() { t.test(ctx, c, s, delay) })
 			}
 		}
 		if expiry = nil; t.witness.expire(time.Now()) {
@@ -136,8 +142,13 @@ func (t *Tester) Run(ctx context.Context) error {
 	}
 }
 
-// test runs a check once, and adds the result to a series.
-func (t *Tester) test(ctx context.Context, c clientCheck, s *series) {
+// test runs a check once after a delay, and adds the result to a series.
+func (t *Tester) test(ctx context.Context, c clientCheck, s *series, delay time.Duration) {
+	select {
+	case <-time.After(delay):
+	case <-ctx.Done():
+		return
+	}
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	began := time.Now()
@@ -159,6 +170,15 @@ func (s *series) next(id seriesID) *series {
 		return &series{id: id}
 	}
 	return &series{id: id, glitches: s.glitches}
+}
+
+// nextDelay returns how long the next test waits after its poll. At a fixed beat, the tests can get the same backend
+// of a round robin each time, and never the one that fails. The first test does not wait, and failures keep their beat.
+func (s *series) nextDelay() time.Duration {
+	if !s.latest.IsZero() && s.err == nil {
+		s.delay = (s.delay + delayStep) % maxDelay
+	}
+	return s.delay
 }
 
 // add notes the result of a test. One that a later test has overtaken is out of date,

@@ -1,10 +1,12 @@
 package sim_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -121,4 +123,29 @@ func TestHeadlineAfterRelapse(t *testing.T) {
 		c.World.SetWays(nil)
 		return active
 	})
+}
+
+// TestOneOfThreeBackendsFails: ten clients and two testers a second are a multiple of the backends of a round robin.
+// At a fixed beat, each tester would get the same one each time.
+func TestOneOfThreeBackendsFails(t *testing.T) {
+	for broken := range 3 {
+		oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+			var tests atomic.Int64
+			began := time.Now()
+			c.World.SetWays(func(_, _ *sim.Host) sim.Way {
+				clients := time.Since(began) / (100 * time.Millisecond)
+				if (int(clients)+int(tests.Add(1)))%3 == broken {
+					return sim.Rejected
+				}
+				return sim.Open
+			})
+			c.Within(noticed, "the verdict is not OK", func() string {
+				if v := c.Hosts[0].Core().Assess(t.Context()).Verdict(); v.Level == doctor.LevelOK {
+					return v.Text
+				}
+				return ""
+			})
+			return c.Hosts[0]
+		})
+	}
 }
