@@ -7,14 +7,17 @@ import (
 	"syscall"
 )
 
+const noLocalPort = "Look at {host} itself: it has no free local port for the connection, or no address. " +
+	"Run there: ss -s. End idle connections, or widen net.ipv4.ip_local_port_range."
+
 // ownErrors are those with which the kernel ends a connection before a packet has left the host.
 // A router can report that a network is unreachable, too.
 var ownErrors = []struct {
 	err    error
 	remedy string
 }{
-	{syscall.EADDRNOTAVAIL, "Look at {host} itself: it has no free local port for the connection, or no address. " +
-		"Run there: ss -s. End idle connections, or widen net.ipv4.ip_local_port_range."},
+	{syscall.EADDRNOTAVAIL, noLocalPort},
+	{syscall.EADDRINUSE, noLocalPort}, // if the connection is bound to an address first
 	{syscall.EINVAL, "Look at {host} itself: its kernel rejects that address, as with a blackhole route. See its routes with ip route, or ip -6 route."},
 	{syscall.EPERM, "Look at {host} itself: its own firewall keeps the packets from leaving. See its rules with nft list ruleset."},
 	{syscall.ENETUNREACH, "Look at {host} itself: it has no route to that address, or its router has none. See its routes with ip route, or ip -6 route."},
@@ -43,6 +46,16 @@ func (p Problem) AfterConnect(err error) Problem {
 	for _, own := range ownErrors {
 		if errors.Is(err, own.err) {
 			p.Remedy = own.remedy
+		}
+	}
+	return p
+}
+
+// AfterConnectText is [Problem.AfterConnect] for an error that has travelled as a text.
+func (p Problem) AfterConnectText(failure string) Problem {
+	for _, own := range ownErrors {
+		if strings.HasSuffix(failure, own.err.Error()) {
+			return p.AfterConnect(own.err)
 		}
 	}
 	return p

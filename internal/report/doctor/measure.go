@@ -80,7 +80,7 @@ func (r Report) Measured(port uint16, directory string) (all []problem.Problem) 
 		default:
 			add(l.isMany(lost), loss)
 			add(!l.Large, problem.MTU.With(path("")))
-			add(l.TCP != "", problem.NoTCP.With(path(l.TCP)))
+			add(l.TCP != "", problem.NoTCP.With(path(l.TCP)).AfterConnectText(l.TCP))
 		}
 		offset := seconds(l.Ahead).Abs()
 		add(offset > wrongTime, problem.Clock.With(problem.Offset{Peer: l.To, Offset: offset}))
