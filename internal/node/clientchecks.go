@@ -25,6 +25,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
 	c.Commands.ProvenChecks = c.observer.Proven
+	c.Commands.TestedBy = c.observer.TestedBy
 	c.Commands.Witnessed = c.tester.Witnessed
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)

@@ -57,6 +57,8 @@ type Options struct {
 	GoneStatics func() []problem.Problem
 	// ProvenChecks returns the aliases whose client checks are known to be right.
 	ProvenChecks func() []string
+	// TestedBy returns [journal.Look.TestedBy].
+	TestedBy func() map[string][]string
 	// Witnessed returns [doctor.Facts.Witnessed].
 	Witnessed func() []availability.Witnessed
 	// Listeners returns those of the load balancer; nil: there is none.

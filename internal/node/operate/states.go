@@ -160,6 +160,9 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	sight.Silent = c.lastHeartbeats(sight)
 	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
 	look.Statics, look.Silent = statics, sight.Silent
+	if slices.ContainsFunc(sight.Problems, harmsListener) {
+		look.TestedBy = c.TestedBy()
+	}
 	look.Started, look.ServedHere, look.OnDuty = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, s := range sight.Services {
 		own, _ := s.Candidate(self)

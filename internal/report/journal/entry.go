@@ -156,6 +156,8 @@ type Entry struct {
 	Idle []netip.Addr `json:"idle,omitempty"`
 	// ByResolver reports that a fault of the resolver of this host harms these services, beside Cause.
 	ByResolver bool `json:"by_resolver,omitempty"`
+	// TestedBy has the services whose client checks test only these listeners. A listener that is up has none.
+	TestedBy []string `json:"tested_by,omitempty"`
 	// Late reports that clients may have had this State for an unknown time before it was noticed.
 	Late bool `json:"late,omitempty"`
 	// Early reports that clients may have been served in the first seconds of this State.
@@ -205,7 +207,7 @@ func parse(text []byte) (e Entry, known bool, err error) {
 // maxText is the longest text of an entry in bytes. Hooks and checks can report pages.
 const maxText = 500
 
-// maxKeys is how many changed keys an entry has at most.
+// maxKeys is how many changed keys, or testing services, an entry has at most.
 const maxKeys = 100
 
 // maxFaults is how many faults an entry has at most.
@@ -214,6 +216,7 @@ const maxFaults = 8
 // clip shortens the texts that come from elsewhere.
 func (e *Entry) clip() {
 	e.Keys = e.Keys[:min(len(e.Keys), maxKeys)]
+	e.TestedBy = e.TestedBy[:min(len(e.TestedBy), maxKeys)]
 	for _, s := range []*string{&e.Why, &e.Cause.Detail, &e.Error, &e.User, &e.Note, &e.Remedy} {
 		*s = clipText(*s)
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -29,6 +30,8 @@ type Look struct {
 	OnDuty map[string]bool
 	// Silent has the hosts that have just fallen silent.
 	Silent map[netip.Addr]time.Time
+	// TestedBy has for listeners the services whose client checks test nothing else.
+	TestedBy map[string][]string
 	// Statics are the services among the standings that are static names, sorted.
 	Statics []string
 	// Words returns the texts of a problem.
@@ -77,6 +80,7 @@ type condition struct {
 	at         string       // see [Entry.At]
 	byResolver bool         // see [Entry.ByResolver]
 	idle       string       // see [Entry.Idle]
+	testedBy   string       // see [Entry.TestedBy]
 }
 
 // noted is the latest condition of a subject.
@@ -344,6 +348,9 @@ func changeTo(s availability.Standing, look Look) change {
 	}
 	if s.Kind == availability.Listener {
 		c.at = c.cause.Alias
+		if s.State.IsHarm() {
+			c.testedBy = strings.Join(look.TestedBy[s.Name], " ")
+		}
 	}
 	for _, i := range s.Causes { // without a link, backends and upstreams are not to blame
 		if p := look.Problems[i]; p.Code == problem.LinkDown.Code && p.CanExplain(c.cause) {
@@ -458,6 +465,9 @@ func (c change) entry(look Look) Entry {
 		e.Cause, e.Why, e.Remedy = cause.Cause{Code: string(c.code)}, words.Text(), words.Remedy
 		e.Peers, e.Idle, e.ByResolver = c.cause.Peers, c.idleHosts, c.byResolver
 		e.Late, e.Early, e.Manner = c.cause.NoticedLate, c.cause.BeginsEarly, c.manner
+		if c.testedBy != "" {
+			e.TestedBy = look.TestedBy[c.Name]
+		}
 	}
 	return e
 }

@@ -12,17 +12,19 @@ import (
 
 // This file finds the reloads that clients have noticed, or may have.
 
-// changeBefore returns the reload that has changed the settings of a subject just before a harm to it; nil: there is none.
-func (t *timeline) changeBefore(r *record) (*Event, Reason) {
+// mentionChange tells of a reload that has changed the settings of a subject just before a harm to it, and returns it; nil: there is none.
+// It is no reason: clients may have been served after it.
+func (t *timeline) mentionChange(in *Incident, r *record) *Event {
 	concerns := func(key string) bool { return isKeyOf(key, r.subject) }
 	isChange := func(e *Event) bool {
 		return e.Node == r.event.Node && e.is(journal.Reloaded) && slices.ContainsFunc(e.Entry.Keys, concerns)
 	}
 	e := last(during(t.events[""], span{r.from.Add(-calm), r.from.Add(lookDelay)}), isChange)
-	if e == nil {
-		return nil, Reason{}
+	if e != nil {
+		keys := brief(keysOf(selected(e.Entry.Keys, concerns), ""))
+		in.Again = append(in.Again, fmt.Sprintf("At %s, a reload on %s changed %s. Nothing proves that it is the cause", t.clock(e.Time), e.Name, keys))
 	}
-	return e, Reason{Code: Changed, Time: e.Time, Node: e.Node, Keys: keysOf(selected(e.Entry.Keys, concerns), "")}
+	return e
 }
 
 // isKeyOf reports whether a key of the configuration is a setting of a subject.

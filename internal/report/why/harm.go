@@ -156,9 +156,8 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 		lines = append(lines, restarts...)
 		sortEvents(lines)
 	}
-	if reload, why := t.changeBefore(g.first); reload != nil {
+	if reload := t.mentionChange(in, g.first); reload != nil {
 		lines = slices.Insert(lines, 0, reload)
-		in.add(why)
 	}
 	times, length := availability.Total(periods, g.first.state, t.now)
 	if in.Times = times; g.first.state == availability.Down {

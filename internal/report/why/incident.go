@@ -156,7 +156,11 @@ func (in *Incident) add(reasons ...Reason) {
 
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	delays := s.detailed(o, s.delays(o))
-	in := s.newIncident(o.span, slices.Concat(withFewErrors(s.withLaterErrors(o)), s.departures(o), delays, s.heldBack(o))...)
+	reasons, listeners := s.withListeners(o, withFewErrors(s.withLaterErrors(o)))
+	in := s.newIncident(o.span, slices.Concat(reasons, s.departures(o), delays, s.heldBack(o))...)
+	if listeners != nil {
+		s.mentionChange(in, listeners[0])
+	}
 	for _, part := range o.unseen {
 		in.Again = append(in.Again, s.unseenText(part))
 	}

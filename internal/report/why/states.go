@@ -69,6 +69,7 @@ func (t *timeline) readStates(events []*Event) (others []*Event) {
 			r.follow(own[r.subject])
 			own[r.subject] = append(own[r.subject], r)
 			t.records[r.subject] = append(t.records[r.subject], r)
+			t.noteTested(r)
 		}
 	}
 	t.addEarlierHarms(selected(others, func(e *Event) bool { return !e.run.hasStates }))

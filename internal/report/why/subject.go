@@ -119,7 +119,11 @@ func (h History) About(s Subject) History {
 		})
 	}
 	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p availability.Period) bool { return !s.includes(p.Subject) && !isTold(p) })
-	h.Uptimes = slices.DeleteFunc(slices.Clone(h.Uptimes), func(u Uptime) bool { return !s.includes(u.Subject) })
+	counted := map[availability.Subject]bool{} // the uptime must not deny an outage of the sum
+	for _, p := range h.Periods {
+		counted[p.Subject] = true
+	}
+	h.Uptimes = selected(h.Uptimes, func(u Uptime) bool { return s.includes(u.Subject) || counted[u.Subject] })
 	return h
 }
 

@@ -112,7 +112,8 @@ type timeline struct {
 	standstills map[netip.Addr][]standstill
 	// records has the states of each subject, those of one host in order.
 	records     map[availability.Subject][]*record
-	lacksStates map[netip.Addr]bool // the hosts that have had no room for all
+	testedHarms map[string][]*record // those of listeners that were not up, by the services that test them
+	lacksStates map[netip.Addr]bool  // the hosts that have had no room for all
 }
 
 func newTimeline(nodes []Node, now time.Time) *timeline {
@@ -120,7 +121,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
 		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{},
-		silences: map[netip.Addr][]*miss{}, agreed: map[netip.Addr][]*miss{},
+		silences: map[netip.Addr][]*miss{}, agreed: map[netip.Addr][]*miss{}, testedHarms: map[string][]*record{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]

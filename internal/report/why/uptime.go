@@ -147,7 +147,7 @@ func (h History) uptimeLine() string {
 		return "" // it would deny what may have been an outage
 	}
 	text := fmt.Sprintf("Uptime: %v %%", *lowest.Percent)
-	if len(known) > 1 {
+	if isOfOther := h.Name != "" && h.Name != lowest.Name; len(known) > 1 || isOfOther {
 		text = fmt.Sprintf("Lowest uptime: %v %% (%s)", *lowest.Percent, lowest.Label)
 	}
 	if degraded := seconds(lowest.Degraded); degraded >= time.Second {

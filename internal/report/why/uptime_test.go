@@ -186,3 +186,17 @@ func TestShortHistoryCountsFurtherCauses(t *testing.T) {
 		t.Errorf("it is:\n%s", text)
 	}
 }
+
+// The sum of a host has the outages of its services, so its uptime has them, too.
+func TestUptimeOfHostDeniesNoOutage(t *testing.T) {
+	d := newDiary()
+	d.Add(journal.Entry{
+		Time: second(100), Event: journal.State, Kind: availability.Service, Status: "down", Names: []string{"db"},
+		Cause: cause.Cause{Code: string(problem.Unreached.Code)}, Why: "the client-check fails",
+	})
+	d.note(130, availability.Service, "up", "db")
+	text := d.history().About(Subject{Kind: OfHost, Name: "srv1", Host: diarist}).Text()
+	if !strings.Contains(text, "1 outage, 30 s in total.\nLowest uptime: 97 % (db).") {
+		t.Errorf("it is:\n%s", text)
+	}
+}

@@ -292,6 +292,7 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 	case journal.State:
 		e.Alias, e.Kind, e.Names = "", availability.Kind(v["kind"]), strings.Fields(v["names"])
 		e.Vacant, e.Peers, e.ByResolver = v.has("vacant"), v.addresses("peers"), v.has("resolver")
+		e.TestedBy = strings.Fields(v["tested"])
 	case journal.Started, journal.Stopped, journal.Alive, journal.Unseen, journal.Reloaded, journal.Lost, journal.Joined, journal.Left, journal.Removed, journal.Replaced, journal.Missed:
 		e.Alias, e.Records = "", event == journal.Started && !s.earlier
 	case journal.Trouble, journal.Over, journal.ServerEnded:
