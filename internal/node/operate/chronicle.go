@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
@@ -74,8 +73,7 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 		return j.chronicle
 	}
 	j.keep(roster.Hosts(c.View(), nil))
-	var table *catalog.View
-	nodes := c.gather(ctx, roster.Service{}, func() { table = c.View() }, func(ctx context.Context, n *why.Node) {
+	nodes := c.gather(ctx, roster.Service{}, func(ctx context.Context, n *why.Node) {
 		held := cmp.Or(j.copies[n.Address], &journalCopy{}) // the node may have joined this moment
 		c.updateCopy(ctx, n, held, min(maxPast, maxCopied/len(j.copies)))
 	})
@@ -86,7 +84,8 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 		}
 	}
 	if sources != j.sources || j.chronicle.HasOutage() || time.Since(j.chronicle.Made) >= chronicleKept {
-		j.sources, j.chronicle = sources, why.Chart(why.Past{Now: time.Now(), Nodes: nodes, Services: servicesOf(table)})
+		services := append([]roster.Service{}, roster.Services(c.View(), nil)...)
+		j.sources, j.chronicle = sources, why.Chart(why.Past{Now: time.Now(), Nodes: nodes, Services: services})
 		j.took = time.Since(j.chronicle.Made)
 	}
 	return j.chronicle

@@ -18,8 +18,6 @@ const (
 	maxRecent = 50
 	// maxPast is how many it sends about an alias.
 	maxPast = 2000
-	// reportsAge is how long the report of a host may wait for those of the others.
-	reportsAge = time.Second
 )
 
 // report returns what only this node knows about an alias.
@@ -54,11 +52,9 @@ func (c *Commands) explain(ctx context.Context, name string) why.Answer {
 	if arbiter := c.Config().Arbiter; arbiter != nil {
 		facts.Voters = arbiter.Voters
 	}
-	facts.Nodes = c.collect(ctx, name, whyRequest, func() {
-		c.others.forget() // the problems should be as new as the reports
-		facts.Assessment = c.Assess(ctx)
-	})
-	facts.Now = time.Now()
+	c.others.forget() // the problems should be as new as the reports
+	facts.Nodes = c.collect(ctx, name, whyRequest)
+	facts.Assessment, facts.Now = c.Assess(ctx), time.Now()
 	return why.Explain(facts)
 }
 
@@ -78,24 +74,19 @@ func (c *Commands) History(ctx context.Context, text string, since time.Time) (w
 
 // history returns the incidents of an alias, or of all ("").
 func (c *Commands) history(ctx context.Context, name string, since time.Time) why.History {
-	var table *catalog.View
-	nodes := c.collect(ctx, name, pastRequest, func() { table = c.View() })
-	return why.Review(why.Past{Now: time.Now(), Since: since, Alias: name, Nodes: nodes, Services: servicesOf(table)})
-}
-
-// servicesOf returns [why.Past.Services].
-func servicesOf(table *catalog.View) []roster.Service {
-	return append([]roster.Service{}, roster.Services(table, nil)...)
+	p := why.Past{Since: since, Alias: name, Nodes: c.collect(ctx, name, pastRequest)}
+	p.Now, p.Services = time.Now(), append([]roster.Service{}, roster.Services(c.View(), nil)...)
+	return why.Review(p)
 }
 
 // reportRequest is whyRequest or pastRequest.
 type reportRequest = call.Request[string, why.Report]
 
 // collect returns all members with their reports about an alias. The hosts of the alias get the
-// request, and are asked first if there are too many. All other hosts get pastRequest. See [Commands.gather] for look.
-func (c *Commands) collect(ctx context.Context, alias string, request reportRequest, look func()) []why.Node {
+// request, and are asked first if there are too many. All other hosts get pastRequest.
+func (c *Commands) collect(ctx context.Context, alias string, request reportRequest) []why.Node {
 	s := c.service(alias)
-	return c.gather(ctx, s, look, func(ctx context.Context, n *why.Node) {
+	return c.gather(ctx, s, func(ctx context.Context, n *why.Node) {
 		if _, publishes := s.Candidate(n.Address); publishes {
 			c.ask(ctx, n, request, alias)
 		} else {
@@ -104,43 +95,8 @@ func (c *Commands) collect(ctx context.Context, alias string, request reportRequ
 	})
 }
 
-// askReport sets the report of a node, or why it is missing.
-type askReport func(context.Context, *why.Node)
-
-// gather returns all members with their reports. These are not older than the last call of look, in which the caller
-// reads the present: a host that is active there, and whose journal lacks the takeover, would seem to have always served.
-// A host that has just died keeps the others' reports waiting for about as long as its takeover needs, so they are asked again.
-func (c *Commands) gather(ctx context.Context, s roster.Service, look func(), ask askReport) []why.Node {
-	look()
-	began := time.Now()
-	nodes := c.askMembers(ctx, s, ask)
-	if time.Since(began) > reportsAge {
-		look()
-		askAgain(ctx, nodes, ask)
-	}
-	return nodes
-}
-
-// askAgain renews the reports that have come. A node that does not answer in time keeps its earlier one.
-func askAgain(ctx context.Context, nodes []why.Node, ask askReport) {
-	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
-	defer cancel()
-	var answered []*why.Node
-	for i := range nodes {
-		if nodes[i].Missing == 0 {
-			answered = append(answered, &nodes[i])
-		}
-	}
-	askInTurns(ctx, answered, func(n *why.Node) {
-		again := why.Node{Address: n.Address, Name: n.Name}
-		if ask(ctx, &again); again.Missing == 0 {
-			*n = again
-		}
-	})
-}
-
-// askMembers returns all members. It calls ask for those that can answer, first for the hosts of a service.
-func (c *Commands) askMembers(ctx context.Context, s roster.Service, ask askReport) []why.Node {
+// gather returns all members. It calls ask for those that can answer, first for the hosts of a service.
+func (c *Commands) gather(ctx context.Context, s roster.Service, ask func(context.Context, *why.Node)) []why.Node {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	hosts := append(hostsOf(s.Candidates), slices.DeleteFunc(roster.Hosts(c.View(), nil), func(h roster.Host) bool {

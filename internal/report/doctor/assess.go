@@ -82,16 +82,16 @@ func (a Assessment) Member(address netip.Addr) Host { return *cmp.Or(a.members[a
 
 // Assess returns what is wrong with a cluster.
 func Assess(c Cluster) Assessment {
-	x := search{Cluster: c, hosts: map[netip.Addr]*Host{}, raised: map[netip.Addr]aliasIndex[problem.Problem]{}}
+	x := search{Cluster: c, hosts: map[netip.Addr]*Host{}}
 	a := Assessment{members: x.hosts, now: c.Now}
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		if x.hosts[h.Address] = h; h.Own {
 			x.own = h
 		}
-		x.raised[h.Address] = newAliasIndex(h.Facts.Problems, aliasesOfProblem)
 	}
-	x.collectReported()
+	x.indexHosts()
+	x.collectRecords()
 	x.noteDrains()
 	x.noteOccupied()
 	for _, h := range c.Hosts {
@@ -157,12 +157,13 @@ type search struct {
 	hosts     map[netip.Addr]*Host
 	own       *Host
 	raised    map[netip.Addr]aliasIndex[problem.Problem] // the problems in the facts of each host
+	testing   map[string][]string                        // by listener, the aliases whose client checks test it on any host
 	found     []*fault
 	indexed   aliasIndex[*fault] // found, as it was when the present step began
 	occupied  map[string]bool    // see [availability.Sight]
 	quorum    roster.Quorum
 	standings map[availability.Subject]availability.Standing
-	reported  map[availability.Subject]reported
+	records   map[availability.Subject]subjectRecord
 }
 
 // fault is a problem of one host or several, with what follows from it.

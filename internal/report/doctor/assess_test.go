@@ -11,6 +11,7 @@ import (
 // BenchmarkAssess has many services with the same fault. Twice as many should take twice as long.
 func BenchmarkAssess(b *testing.B) {
 	for _, fault := range []struct{ name, service, problem string }{
+		{"listeners", "web-1:active web-2:standby", "unreached"},
 		{"check", "web-1:unhealthy web-2:inactive", "check-fails"},
 		{"client-check", "web-1:active web-2:standby", "unreached"},
 		{"drained", "web-1:active web-2:drained", "unreached"},
@@ -24,6 +25,9 @@ func BenchmarkAssess(b *testing.B) {
 					s.read(fmt.Sprintf("service shop-%d %s", i, fault.service))
 					s.read(fmt.Sprintf("raise web-1 %s alias=shop-%d detail=refused since=03:29:00", fault.problem, i))
 					s.recordOutage(fmt.Sprint("shop-", i))
+					if fault.name == "listeners" {
+						s.failListener(fmt.Sprint("front-", i), fmt.Sprint("shop-", i))
+					}
 				}
 				for b.Loop() {
 					a := Assess(s.Cluster)
@@ -44,4 +48,11 @@ func (s *story) recordOutage(name string) {
 	active.Facts.Lasting = append(active.Facts.Lasting, p)
 	p.To = s.Now
 	tester.Facts.Witnessed = append(tester.Facts.Witnessed, availability.Witnessed{Period: p, BeganAt: active.Address})
+}
+
+// failListener gives web-1 a listener without a backend, which the client check of a service tests.
+func (s *story) failListener(name, alias string) {
+	s.read(fmt.Sprintf("raise web-1 no-backend alias=%s listener=%s since=03:29:00", alias, name))
+	facts := &s.host("web-1").Facts
+	facts.Listeners = append(facts.Listeners, Listener{Name: name, TestedBy: []string{alias}})
 }

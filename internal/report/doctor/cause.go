@@ -104,14 +104,14 @@ func (x *search) wasLostDuring(outage availability.Standing, c roster.Candidate)
 // that host must have noticed it by then itself.
 func (x *search) isDuring(outage availability.Standing, at time.Time) bool {
 	follows := func(s availability.Standing) bool { return at.Sub(s.Since.Add(s.Unnoticed)) > smallDoubt }
-	return follows(outage) && slices.ContainsFunc(x.reported[outage.Subject].lasting, func(p hostPeriod) bool {
+	return follows(outage) && slices.ContainsFunc(x.records[outage.Subject].lasting, func(p hostPeriod) bool {
 		return x.hosts[p.host].Own && p.State == availability.Down && follows(datedBy(outage, p.Period))
 	})
 }
 
 // servedUntil returns the living host that served clients until an outage began, if one tells that.
 func (x *search) servedUntil(outage availability.Standing) (hosts []netip.Addr) {
-	for _, p := range x.reported[outage.Subject].lasting {
+	for _, p := range x.records[outage.Subject].lasting {
 		if p.AfterService && p.From.Equal(outage.Since) {
 			hosts = append(hosts, p.host)
 		}

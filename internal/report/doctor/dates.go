@@ -11,8 +11,8 @@ import (
 
 // This file finds since when a subject has its state, from what all hosts have recorded of it.
 
-// reported is what the hosts have recorded of one subject.
-type reported struct {
+// subjectRecord is what the hosts have recorded of one subject.
+type subjectRecord struct {
 	lasting, ended []hostPeriod
 	// witnessed are the periods that testers know. The host at which one began dates it, if it still can.
 	witnessed []availability.Witnessed
@@ -26,7 +26,7 @@ type hostPeriod struct {
 	host netip.Addr
 }
 
-// periodsOn returns those that a host has recorded.
+// periodsOn returns the periods that a host has recorded.
 func periodsOn(host netip.Addr, periods []hostPeriod) (all []availability.Period) {
 	for _, p := range periods {
 		if p.host == host {
@@ -36,9 +36,9 @@ func periodsOn(host netip.Addr, periods []hostPeriod) (all []availability.Period
 	return all
 }
 
-// collectReported sorts the periods in the facts of all hosts by their subjects.
-func (x *search) collectReported() {
-	all := map[availability.Subject]reported{}
+// collectRecords sorts the periods in the facts of all hosts by their subjects.
+func (x *search) collectRecords() {
+	all := map[availability.Subject]subjectRecord{}
 	for _, h := range x.telling() {
 		for _, p := range h.Facts.Lasting {
 			r := all[p.Subject]
@@ -58,28 +58,28 @@ func (x *search) collectReported() {
 			all[w.Subject] = r
 		}
 	}
-	x.reported = all
+	x.records = all
 }
 
 // dateSubjects gives each standing the beginning that the hosts have recorded.
 func (x *search) dateSubjects() {
-	for subject, r := range x.reported {
+	for subject, r := range x.records {
 		s, isJudged := x.standings[subject]
 		if !isJudged {
 			continue
 		}
-		if first, found := r.first(s.State); found {
+		if first, found := r.earliestLasting(s.State); found {
 			s = datedBy(s, first)
 		}
 		if r.isRelapse = x.isRelapse(s, r); !r.isRelapse {
 			s = r.extendAcrossHosts(s)
 		}
-		x.standings[subject], x.reported[subject] = r.afterLastService(s), r
+		x.standings[subject], x.records[subject] = r.afterLastService(s), r
 	}
 }
 
-// first returns the earliest of the periods with a state that last.
-func (r reported) first(state availability.State) (first availability.Period, found bool) {
+// earliestLasting returns the oldest period with a state that has not ended.
+func (r subjectRecord) earliestLasting(state availability.State) (first availability.Period, found bool) {
 	for _, p := range r.lasting {
 		if p.State == state && (!found || p.From.Before(first.From)) {
 			first, found = p.Period, true
@@ -98,8 +98,8 @@ func datedBy(s availability.Standing, p availability.Period) availability.Standi
 // overlap with those that succeed, so nobody knows just when the pause was.
 const shortPause = 5 * time.Second
 
-// isRelapse returns [reported.isRelapse].
-func (x *search) isRelapse(s availability.Standing, r reported) bool {
+// isRelapse returns [subjectRecord.isRelapse].
+func (x *search) isRelapse(s availability.Standing, r subjectRecord) bool {
 	var last hostPeriod
 	for _, p := range r.ended {
 		if p.State == availability.Down && p.To.After(last.To) {
@@ -111,7 +111,7 @@ func (x *search) isRelapse(s availability.Standing, r reported) bool {
 }
 
 // extendAcrossHosts dates an outage or a degraded time from its beginning on an earlier active host.
-func (r reported) extendAcrossHosts(s availability.Standing) availability.Standing {
+func (r subjectRecord) extendAcrossHosts(s availability.Standing) availability.Standing {
 	var ended []availability.Period
 	for _, p := range r.ended {
 		ended = append(ended, p.Period)
@@ -135,7 +135,7 @@ func (r reported) extendAcrossHosts(s availability.Standing) availability.Standi
 
 // afterLastService lets no outage begin before a host has last served clients. Other hosts can miss a short
 // service, and one that was cut off a long one.
-func (r reported) afterLastService(s availability.Standing) availability.Standing {
+func (r subjectRecord) afterLastService(s availability.Standing) availability.Standing {
 	for _, p := range r.lasting {
 		if p.AfterService && s.State == availability.Down && p.From.After(s.Since) {
 			s = datedBy(s, p.Period)
@@ -144,7 +144,7 @@ func (r reported) afterLastService(s availability.Standing) availability.Standin
 	return s
 }
 
-// lastHeartbeats returns those of the hosts that have just fallen silent. They date an outage that no host
+// lastHeartbeats returns the last heartbeat of each of the hosts that have just fallen silent. They date an outage that no host
 // records yet: if no standby can take over, that happens only when gossip finds the active host dead.
 func (x *search) lastHeartbeats() map[netip.Addr]time.Time {
 	all := map[netip.Addr]time.Time{}

@@ -15,8 +15,8 @@ import (
 
 // explain removes the problems that follow from others. Their effects and precise causes pass to those.
 func (x *search) explain() {
-	explaining := indexFaults(slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 && f.Code != problem.MTU.Code }))
-	x.indexed = indexFaults(x.found)
+	explaining := x.indexFaults(slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 && f.Code != problem.MTU.Code }))
+	x.indexed = x.indexFaults(x.found)
 	heirs := map[*fault]*fault{}
 	root := func(f *fault) *fault {
 		for heirs[f] != nil {

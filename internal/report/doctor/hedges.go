@@ -26,10 +26,10 @@ func (x *search) withHedges(s availability.Standing) availability.Standing {
 	if !s.State.IsHarm() {
 		return s
 	}
-	r := x.reported[s.Subject]
-	_, isRecorded := r.first(s.State)
+	r := x.records[s.Subject]
+	_, isRecorded := r.earliestLasting(s.State)
 	isTooNew := !isRecorded && x.Now.Sub(s.Since) < datedWithin // no host has compared it with the time before
-	s.OrEarlier = s.OrEarlier || isTooNew || r.isRelapse || r.hadHarmUntil(s.Since) || x.lacksWitness(s, r)
+	s.OrEarlier = s.OrEarlier || isTooNew || r.isRelapse || r.hadHarmUntil(s.Since) || x.isUnconfirmed(s, r)
 	if r.isRelapse {
 		s.Unnoticed = max(s.Unnoticed, shortPause)
 	}
@@ -37,20 +37,20 @@ func (x *search) withHedges(s availability.Standing) availability.Standing {
 }
 
 // hadHarmUntil reports whether any host has recorded an older harm that reaches a time. Perhaps no client was served in between.
-func (r reported) hadHarmUntil(at time.Time) bool {
+func (r subjectRecord) hadHarmUntil(at time.Time) bool {
 	return slices.ContainsFunc(slices.Concat(r.ended, r.lasting), func(p hostPeriod) bool {
 		hasJustEnded := p.To.IsZero() || at.Sub(p.To) <= shortPause
 		return p.State.IsHarm() && at.Sub(p.From) > availability.HandOver && hasJustEnded
 	})
 }
 
-// lacksWitness reports whether an outage counts from a release, and no host says that it has served clients until then.
+// isUnconfirmed reports whether an outage counts from a release, and no host says that it has served clients until then.
 // Other hosts see only the release. They miss a harm before it, and a host that was away without being replaced.
-func (x *search) lacksWitness(s availability.Standing, r reported) bool {
-	isWitness := func(p hostPeriod) bool {
+func (x *search) isUnconfirmed(s availability.Standing, r subjectRecord) bool {
+	confirms := func(p hostPeriod) bool {
 		return p.AfterService && p.From.Sub(s.Since).Abs() <= availability.HandOver && !x.noticedLossLate(x.hosts[p.host], s)
 	}
-	return s.Vacant && s.Unnoticed == 0 && !slices.ContainsFunc(r.lasting, isWitness)
+	return s.Vacant && s.Unnoticed == 0 && !slices.ContainsFunc(r.lasting, confirms)
 }
 
 // noticedLossLate reports whether a host has lost a service since about the beginning of its state, for a fault that no check has dated.

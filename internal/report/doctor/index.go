@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"net/netip"
 	"slices"
 
 	"murakumo/internal/core/problem"
@@ -38,18 +39,28 @@ func (index aliasIndex[T]) about(aliases ...string) (items []T) {
 	return items
 }
 
-// aliasesOfProblem returns those that a problem can concern. The client check of any service can test a listener.
-func aliasesOfProblem(p problem.Problem) []string {
-	if p.Arguments["listener"] != "" {
-		return []string{""}
+// indexHosts prepares the facts of all hosts for the questions about single services.
+func (x *search) indexHosts() {
+	x.testing, x.raised = map[string][]string{}, map[netip.Addr]aliasIndex[problem.Problem]{}
+	for _, h := range x.Hosts {
+		for _, l := range h.Facts.Listeners {
+			x.testing[l.Name] = append(x.testing[l.Name], l.TestedBy...)
+		}
 	}
-	return append([]string{p.Alias}, p.Also...)
+	for _, h := range x.Hosts {
+		x.raised[h.Address] = newAliasIndex(h.Facts.Problems, x.aliasesOf)
+	}
+}
+
+// aliasesOf returns the aliases that a problem can concern: its own, and those whose client checks test its listener.
+func (x *search) aliasesOf(p problem.Problem) []string {
+	return slices.Concat([]string{p.Alias}, p.Also, x.testing[p.Arguments["listener"]])
 }
 
 // indexFaults returns faults by their own aliases, and by those of their effects. Later changes of the list are not in it.
-func indexFaults(faults []*fault) aliasIndex[*fault] {
+func (x *search) indexFaults(faults []*fault) aliasIndex[*fault] {
 	return newAliasIndex(slices.Clone(faults), func(f *fault) []string {
-		aliases := aliasesOfProblem(f.Problem)
+		aliases := x.aliasesOf(f.Problem)
 		for _, e := range f.effects {
 			aliases = append(aliases, e.alias)
 		}

@@ -17,7 +17,7 @@ import (
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
 // for a listener of a service that has no backend, if the standbys have found one since, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
-	x.indexed = indexFaults(x.found)
+	x.indexed = x.indexFaults(x.found)
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
 	for _, s := range services {
 		next, _ := s.Next()
@@ -180,7 +180,7 @@ func (x *search) hasFollowed(f *fault) bool {
 	}
 	hadPart := func(e hostPeriod) bool { return e.host != f.Host && isPart(e.Period) }
 	beganElsewhere := func(w availability.Witnessed) bool { return w.BeganAt != f.Host && isPart(w.Period) }
-	told := x.reported[now.Subject]
+	told := x.records[now.Subject]
 	return !now.Since.IsZero() && (slices.ContainsFunc(told.ended, hadPart) || slices.ContainsFunc(told.witnessed, beganElsewhere))
 }
 

@@ -33,7 +33,7 @@ type impact struct {
 
 // services returns the services, and notes in each fault which of them it harms.
 func (x *search) services() (all []Service) {
-	x.indexed = indexFaults(x.found)
+	x.indexed = x.indexFaults(x.found)
 	byAlias := map[string][]impact{}
 	var leaseless *fault
 	for _, f := range x.found {

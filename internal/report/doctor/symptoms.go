@@ -19,7 +19,7 @@ const repairFirst = "First repair what fails at a virtual IP of this service: "
 // referClientChecks makes such a fault a cause of the state of the service, and leaves all advice to it.
 // The finding of the check stays: its port is not known, so it can have another cause, too.
 func (x *search) referClientChecks() {
-	causes := indexFaults(slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return isSymptom(f.Code) }))
+	causes := x.indexFaults(slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return isSymptom(f.Code) }))
 	for _, check := range x.found {
 		if !isSymptom(check.Code) {
 			continue

@@ -22,19 +22,19 @@ func (x *search) witnessedHarms() {
 	}
 }
 
+// addWitnessedHarm adds the latest verdict about an alias, if it is worse than the facts of the active host.
 func (x *search) addWitnessedHarm(alias string, active *Host) {
-	subject := availability.OfService(alias)
-	isOfTests := func(p problem.Problem) bool {
-		return p.Alias == alias && isSymptom(p.Code) && p.Harm() != problem.Harmless
-	}
-	if slices.ContainsFunc(x.raised[active.Address].about(alias), isOfTests) {
+	verdicts := x.records[availability.OfService(alias)].witnessed
+	if len(verdicts) == 0 {
 		return
 	}
-	for _, w := range x.reported[subject].witnessed {
-		age := x.Now.Sub(w.To)
-		if isNewer := active.FactsAge == 0 || age < active.FactsAge; isNewer && age <= availability.Takeover {
-			x.add(availability.StillUnreached(problem.Tests{Alias: alias, Since: w.From}, w.State).At(active.Address))
-			return
-		}
+	latest := slices.MaxFunc(verdicts, func(a, b availability.Witnessed) int { return a.To.Compare(b.To) })
+	isAsBad := func(p problem.Problem) bool {
+		return p.Alias == alias && isSymptom(p.Code) && availability.After(p.Harm()).Compare(latest.State) >= 0
+	}
+	age := x.Now.Sub(latest.To)
+	isNews := age <= availability.Takeover && (active.FactsAge == 0 || age < active.FactsAge)
+	if isNews && !slices.ContainsFunc(x.raised[active.Address].about(alias), isAsBad) {
+		x.add(availability.StillUnreached(problem.Tests{Alias: alias, Since: latest.From}, latest.State).At(active.Address))
 	}
 }

@@ -162,7 +162,7 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 	times, length := availability.Total(periods, g.first.state, t.now)
 	if in.Times = times; g.first.state == availability.Down {
 		in.Out = length.Seconds()
-		in.Unsure = followsDegradation(t.records[g.first.subject], g.first.event.Node, g.from) || g.records[len(g.records)-1].endsWithDaemon()
+		in.Unsure = followsDegradation(t.records[g.first.subject], g.from) || g.records[len(g.records)-1].endsWithDaemon()
 	} else {
 		in.Degraded = length.Seconds()
 	}

@@ -217,7 +217,7 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 				s.blameQuorum(in, effect)
 			}
 		}
-		if !s.hinders(p, in) && !s.harmsBeside(p, in) && !s.costsQuorum(p, in, troubles) || s.wasOverAt(p, o.from) || o.endedDespite(p) {
+		if !s.hinders(p, in) && !s.harmsBeside(p, in) && !s.costsQuorum(p, in, troubles) || s.wasOverAt(p, o.from) || o.endedBefore(p) {
 			continue
 		}
 		p.told = true
@@ -233,7 +233,7 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		case p.Code == problem.Undelivered.Code && in.hasReason(CloudDeclined):
 		default:
 			why := Reason{Code: Meanwhile, Time: p.from, Node: p.hosts[0], Detail: p.text, again: p.again}
-			why.isNoticedAfterwards = p.from.After(o.to)
+			why.followsOutage = p.from.After(o.to)
 			if p.isRepaired { // the cause of the outage may not be
 				why.again = fmt.Sprintf("What %s had meanwhile was resolved at %s", brief(s.names(p.hosts)), s.clock(p.to))
 			}
@@ -242,8 +242,8 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 	}
 }
 
-// endedDespite reports whether a trouble was first seen after an outage, on the host that had failed and served again.
-func (o *outage) endedDespite(p *trouble) bool {
+// endedBefore reports whether the failed host served again before a trouble was first noticed there. So that trouble is no cause.
+func (o *outage) endedBefore(p *trouble) bool {
 	return o.next != nil && p.from.After(o.to) && o.next.node == o.reasons[0].Node && slices.Equal(p.hosts, []netip.Addr{o.next.node})
 }
 

@@ -156,11 +156,10 @@ func (s *story) neverServed() []*outage {
 
 // bringUpToDate corrects an outage whose end no journal has. One that it ends at its beginning is none.
 func (s *story) bringUpToDate(o *outage) {
-	// Of a host that others watch, their records say more than the table: it has a dead host for seconds.
-	servesUnrecorded := func(c roster.Candidate) bool {
-		return c.Serves() && !slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node == c.Address && t.seen && t.lasts() })
-	}
-	hasHost := slices.ContainsFunc(s.service.Candidates, servesUnrecorded)
+	hasHost := slices.ContainsFunc(s.service.Candidates, func(c roster.Candidate) bool {
+		mayBeDead := func(t *tenure) bool { return t.node == c.Address && s.lastsUnanswered(t) } // the table has it for seconds more
+		return c.Serves() && !slices.ContainsFunc(s.tenures, mayBeDead)
+	})
 	isHarmed := s.lastingRecord((*record).isHarm) != nil || s.isUndelivered()
 	isUnknown := s.lastingRecord(func(r *record) bool { return r.state == availability.Unknown && !r.withdrawn }) != nil
 	switch removal := s.removedFromLast(); {

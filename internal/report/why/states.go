@@ -244,12 +244,12 @@ func (s *story) degradations() (all []*record) {
 	return all
 }
 
-// followsDegradation reports whether the records of a subject have it degraded at a host until it was down. No client
+// followsDegradation reports whether the records of a subject have it degraded until it was down. No client
 // may have been served then either.
-func followsDegradation(records []*record, host netip.Addr, down time.Time) bool {
+func followsDegradation(records []*record, down time.Time) bool {
 	return slices.ContainsFunc(records, func(r *record) bool {
 		isAdjacent := r.from.Before(down.Add(-lookDelay)) && r.to.After(down.Add(-availability.HandOver))
-		return isAdjacent && r.state == availability.Degraded && r.event.Node == host
+		return isAdjacent && r.state == availability.Degraded
 	})
 }
 

@@ -207,10 +207,17 @@ func (s *story) addSilence(t *tenure) {
 	if back, isProved := s.heardAgainBeside(before.node, t.node, t.took.Time); isProved {
 		l.to = earliest(l.to, back)
 	}
-	if n := s.nodes[before.node]; before.seen && before.lasts() && t.end.Code != Yielded && n != nil && n.Missing == NoResponse {
+	hasJustFailed := t.end.Code != Yielded && s.now.Sub(t.to) <= calm
+	if s.lastsUnanswered(before) && (t.lasts() || hasJustFailed) {
 		l.to = forever // it is still silent, and nobody has declared it dead yet
 	}
 	before.lapses = append(before.lapses, l)
+}
+
+// lastsUnanswered reports whether other hosts still have a tenure as lasting, and its host has not answered the request for its journal.
+func (s *story) lastsUnanswered(t *tenure) bool {
+	n := s.nodes[t.node]
+	return t.seen && t.lasts() && n != nil && n.Missing == NoResponse
 }
 
 // addStalls notes that a host served nobody while it stood still: if its lease ended, if another host was

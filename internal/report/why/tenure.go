@@ -87,7 +87,12 @@ func (s *story) replay(node netip.Addr) {
 		}
 	}
 	run := s.runs[node][len(s.runs[node])-1]
-	if !r.hadDuty && r.host.Role == roster.Active { // since before the journal begins, but not before a daemon that has resumed nothing
+	switch {
+	case r.host.Role != roster.Active:
+	case r.hasJustTakenOver(run):
+		r.begin(nil)
+		r.open.from, r.open.found, r.open.mayBeginEarlier = s.now, false, true
+	case !r.hadDuty: // since before the journal begins, but not before a daemon that has resumed nothing
 		r.begin(nil)
 		if run.previous != nil {
 			r.open.from = run.from
@@ -99,6 +104,13 @@ func (s *story) replay(node netip.Addr) {
 	if !r.judged && r.open != nil && r.host.IsAlive() && s.nodes[node].CheckError != "" && !r.host.Healthy {
 		r.lapse(r.changed, Reason{Code: CheckFailed, Node: node, Detail: s.nodes[node].CheckError})
 	}
+}
+
+// hasJustTakenOver reports whether an active host has sent its journal before its takeover. The request for the journal of
+// a dead host waits for about as long as that takes, and the table is read afterwards.
+func (r *replay) hasJustTakenOver(latest *run) bool {
+	hasAllOfRun := latest.hasStates && !latest.from.IsZero() && r.isWhole(r.node, latest.from)
+	return r.open == nil && !r.dutiless && latest.stop == nil && hasAllOfRun
 }
 
 // servesAlways reports whether the host serves the alias whenever its service works.
@@ -223,13 +235,21 @@ func (s *story) unproved() (all []*outage) {
 // mayBeLonger reports whether nothing proves that clients were served just before or after what is certain of an outage.
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
-	wasDegraded := followsDegradation(s.allRecords(), first.Node, o.from)
+	wasDegraded := followsDegradation(s.allRecords(), o.from)
 	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || wasDegraded {
 		return true
 	}
-	return s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+	return s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return s.isUnwatchedBeside(t, o) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
+}
+
+// beginsWithWatch reports whether client checks have found an outage as soon as they could, after a takeover or a start of the daemon.
+func (s *story) beginsWithWatch(o *outage) bool {
+	first := o.reasons[0]
+	isJustBefore := func(t time.Time) bool { return span{t, t.Add(firstFailure)}.has(o.from) }
+	return first.isClientError() && (slices.ContainsFunc(s.runs[first.Node], func(r *run) bool { return isJustBefore(r.from) }) ||
+		slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node == first.Node && isJustBefore(t.from) }))
 }
 
 // mayFollowCut reports whether a host may have been cut off before an outage. It notices only the end of its

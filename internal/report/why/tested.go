@@ -42,8 +42,7 @@ func (s *story) testedRecords() (all []*record) {
 
 // endsWithPolls reports whether a host was lost when its polls ended. If none takes over, its tenure lasts until gossip finds it dead.
 func (s *story) endsWithPolls(t *tenure, lastPoll time.Time) bool {
-	isSilent := t.lasts() && s.nodes[t.node] != nil && s.nodes[t.node].Missing == NoResponse
-	return t.to.Sub(lastPoll) <= availability.HandOver || isSilent && s.now.Sub(lastPoll) <= calm
+	return t.to.Sub(lastPoll) <= availability.HandOver || s.lastsUnanswered(t) && s.now.Sub(lastPoll) <= calm
 }
 
 // asEventOfActive returns the event of a tester as the active host would have recorded it.

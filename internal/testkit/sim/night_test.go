@@ -136,6 +136,8 @@ func newNight(t *testing.T, setup nightSetup, isTested bool, seed uint64) *night
 	go n.request(t.Context().Done())
 	time.Sleep(5 * time.Second)
 	t.Cleanup(func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
 		if t.Failed() {
 			t.Log("\n" + strings.Join(n.story, "\n") + "\n\n" + journalsOf(n.Cluster))
 		}
@@ -205,8 +207,8 @@ type outcome string
 const (
 	clientServed outcome = "is served"
 	clientFails  outcome = "fails"
-	// clientMayWait is that of a primary without a replica that works. Commits wait until it goes on alone.
-	clientMayWait outcome = "may wait"
+	// clientInDoubt is not judged. A primary without a replica lets commits wait until it goes on alone; see also [night.forgive].
+	clientInDoubt outcome = "may wait"
 )
 
 func (n *night) outcome() outcome {
@@ -222,7 +224,7 @@ func (n *night) outcome() outcome {
 	case n.way(nil) != sim.Served:
 		return clientFails
 	case n.Database != nil && (!slices.ContainsFunc(n.Hosts, confirms) || slices.ContainsFunc(n.Hosts, hasWaitingCommits)):
-		return clientMayWait
+		return clientInDoubt
 	}
 	return clientServed
 }
@@ -246,6 +248,23 @@ func (n *night) request(end <-chan struct{}) {
 	}
 }
 
+// forgive takes that a host is about to lose the service, or its daemon. A fault that is too young to show there is in
+// no report, as docs/limits.md says.
+func (n *night) forgive(h *sim.Host) {
+	isYoung := func(f *nightFault) bool {
+		return f.host == h && (time.Since(f.from) < faultShows || n.isNewlyActive(faultShows)) && !slices.Contains(absences, f.trouble)
+	}
+	if h != n.holder() || !slices.ContainsFunc(n.lasting(), isYoung) {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	oldest := max(0, len(n.got)-int(faultShows/requestEvery))
+	for i := len(n.got) - 1; i >= oldest && n.got[i] == clientFails; i-- {
+		n.got[i] = clientInDoubt
+	}
+}
+
 // pause returns the time until the next change. Most are shorter than a takeover and its first tests.
 func (n *night) pause() time.Duration {
 	longest := []time.Duration{3 * time.Second, 8 * time.Second, 25 * time.Second}[n.random.IntN(3)]
@@ -266,8 +285,9 @@ func (n *night) change() {
 	case n.random.IntN(8) == 0:
 		to := nameOf(n.Hosts[n.random.IntN(len(n.Hosts))])
 		n.note("move to %s", to)
+		n.forgive(n.holder())
 		n.order(h, control.Order{Action: "move", Alias: sim.Service, To: to})
-	case n.random.IntN(10) == 0:
+	case n.random.IntN(10) == 0 && !slices.ContainsFunc(n.Hosts, isAway):
 		n.repair(n.inject(daemonRestart, h))
 	case slices.Contains(deployed, trouble) && n.random.IntN(2) == 0:
 		n.deploy(trouble)
@@ -299,6 +319,9 @@ const bootTakes = 10 * time.Second
 func (n *night) inject(trouble trouble, h *sim.Host) *nightFault {
 	f := &nightFault{trouble: trouble, host: h, from: time.Now(), undo: func() {}}
 	n.note("%s: %s", nameOf(h), trouble)
+	if slices.Contains(absences, trouble) || trouble == hostDrain {
+		n.forgive(h)
+	}
 	n.mu.Lock()
 	n.faults = append(n.faults, f)
 	n.mu.Unlock()

@@ -57,25 +57,33 @@ func (n *night) timeOf(from, to time.Time, outcomes ...outcome) (sum time.Durati
 }
 
 func (n *night) failedAlways(from, to time.Time) bool {
-	return n.timeOf(from, to, clientServed, clientMayWait) == 0
+	return n.timeOf(from, to, clientServed, clientInDoubt) == 0
 }
 func (n *night) servedAlways(from, to time.Time) bool {
-	return n.timeOf(from, to, clientFails, clientMayWait) == 0
+	return n.timeOf(from, to, clientFails, clientInDoubt) == 0
 }
 
-// isNewlyActive reports whether a host has just begun to serve, by its own checks.
+// isNewlyActive reports whether a host has just begun to serve, by its own checks, or another one has yielded to it.
 func (n *night) isNewlyActive(within time.Duration) bool {
 	begins := func(e journal.Entry) bool {
-		isBeginning := slices.Contains([]journal.Event{journal.Active, journal.Healthy, journal.Reachable, journal.Started}, e.Event)
+		isBeginning := slices.Contains([]journal.Event{journal.Active, journal.Inactive, journal.Healthy, journal.Reachable, journal.Started}, e.Event)
 		return isBeginning && time.Since(e.Time) < within
 	}
 	return slices.ContainsFunc(n.Hosts, func(h *sim.Host) bool { return slices.ContainsFunc(h.Journal(), begins) })
 }
 
-// beginsAbsence reports whether a host went away at about a time.
-func (n *night) beginsAbsence(at time.Time) bool {
+// wereAllPresent reports whether no host was away at a time, or so shortly before that the others still miss it.
+// Then nothing excuses a state other than down.
+func (n *night) wereAllPresent(at time.Time) bool {
+	return !slices.ContainsFunc(n.faults, func(f *nightFault) bool {
+		return slices.Contains(absences, f.trouble) && f.from.Before(at.Add(faultShows)) && cmp.Or(f.to, at).After(at.Add(-missed))
+	})
+}
+
+// had reports whether any host had a trouble at a time.
+func (n *night) had(trouble trouble, at time.Time) bool {
 	return slices.ContainsFunc(n.faults, func(f *nightFault) bool {
-		return slices.Contains(absences, f.trouble) && f.from.Sub(at).Abs() < time.Second
+		return f.trouble == trouble && !f.from.After(at) && !cmp.Or(f.to, at).Before(at)
 	})
 }
 
@@ -102,9 +110,12 @@ func (n *night) judgeStatus() {
 		said += " | " + c.Cause
 	}
 	n.note("        %s", said)
+	mustShow := n.failedAlways(now.Add(-faultShows), now) && !n.isNewlyActive(faultShows)
 	switch {
-	case state == availability.Up && n.failedAlways(now.Add(-faultShows), now) && !n.isNewlyActive(faultShows):
+	case mustShow && state == availability.Up:
 		n.wrong("no client is served")
+	case mustShow && n.wereAllPresent(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
+		n.wrong("no client is served, and all hosts can tell")
 	case state.IsHarm() && n.servedAlways(now.Add(-repairShows), now):
 		n.wrong("all clients are served")
 	case state.IsHarm() && !v.Since.IsZero() && n.failedAlways(now.Add(-repairShows), now) && !n.isNewlyActive(time.Second/2):
@@ -133,14 +144,12 @@ func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
 
 func (n *night) judgeHistory() why.History {
 	h := n.anyHost()
-	past, noted := historyOn(n.t, h, sim.Service, n.begin), len(n.story)
+	past := historyOn(n.t, h, sim.Service, n.begin)
 	for _, in := range past.Incidents {
 		n.judgeIncident(in, past)
 	}
 	n.judgeUptime(past)
-	if len(n.story) > noted {
-		n.note("history on %s:\n%s", nameOf(h), past.Text())
-	}
+	n.note("history on %s:\n%s", nameOf(h), past.Text())
 	return past
 }
 
@@ -151,22 +160,22 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 		if strings.Contains(in.Causes[i], "or just afterwards") {
 			until = end.Add(faultShows)
 		}
-		if n.isInvented(in.Causes[i], r.Node.String(), in.Begin.Add(-inexact), until) {
+		host := ""
+		if r.Node.IsValid() {
+			host = r.Node.String()
+		}
+		if n.isInvented(in.Causes[i], host, in.Begin.Add(-inexact), until) {
 			n.wrong("%s, and this cause is invented: %s", in.Title, in.Causes[i])
 		}
 	}
 	if in.Out == 0 {
 		return
 	}
-	failed := n.timeOf(in.Begin, end, clientFails, clientMayWait)
+	failed := n.timeOf(in.Begin, end, clientFails, clientInDoubt)
 	if told := time.Duration(in.Out * float64(time.Second)); !in.AtMost && told-failed > time.Duration(in.Times)*inexact {
 		n.wrong("%s, and the client failed for %v", in.Title, failed)
 	}
-	unrecorded := inexact
-	if n.beginsAbsence(in.Begin) { // docs/limits.md: a host that is lost in the first seconds of another fault
-		unrecorded = repairShows
-	}
-	if !in.Unsure && n.failedAlways(in.Begin.Add(-unrecorded), in.Begin) {
+	if !in.Unsure && n.failedAlways(in.Begin.Add(-inexact), in.Begin) {
 		n.wrong("%s, and it began earlier", in.Title)
 	}
 	if !in.Unsure && past.Until.Sub(end) > faultShows && n.failedAlways(end, end.Add(inexact)) {
@@ -174,20 +183,24 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 	}
 }
 
-// judgeUptime looks for a time that counts as up, and in which the client failed.
+// judgeUptime looks for a time in which the client failed, and that counts as up. If all hosts can tell, it has to be down.
 func (n *night) judgeUptime(past why.History) {
 	var failing time.Duration
 	for at := n.begin; past.Until.Sub(at) > faultShows; at = at.Add(requestEvery) {
 		covers := func(from, to time.Time) bool { return !at.Before(from) && at.Before(cmp.Or(to, past.Until)) }
-		isTold := slices.ContainsFunc(past.Periods, func(p availability.Period) bool { return covers(p.From, p.To) })
+		mayBeUnsure := len(past.Missing) > 0 || !n.wereAllPresent(at)
+		isTold := slices.ContainsFunc(past.Periods, func(p availability.Period) bool {
+			return covers(p.From, p.To) && (p.State == availability.Down || mayBeUnsure)
+		})
 		for _, u := range past.Uptimes {
-			isTold = isTold || slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
+			isTold = isTold || mayBeUnsure && slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
 		}
-		if failing += requestEvery; isTold || !n.failedAlways(at, at) {
+		isUnrecorded := n.had(serviceFreeze, at) && n.had(switchFault, at) // docs/limits.md: an active host that is cut off
+		if failing += requestEvery; isTold || isUnrecorded || !n.failedAlways(at, at) {
 			failing = 0
 		}
 		if failing == repairShows {
-			n.wrong("the client failed until %s, and that time counts as up", at.UTC().Format(time.TimeOnly))
+			n.wrong("the client failed until %s, and the history lacks that outage", at.UTC().Format(time.TimeOnly))
 		}
 	}
 }

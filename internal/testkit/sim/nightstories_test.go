@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,15 +49,18 @@ func TestOutageIsLastEntry(t *testing.T) {
 
 // The next host takes over while the history waits for the journal of the dead one.
 func TestHistoryDuringTakeover(t *testing.T) {
-	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-		refusal := n.inject(portRefuses, active)
-		n.watch(15 * time.Second)
-		n.repair(refusal)
-		n.watch(10 * time.Second)
-		n.inject(powerLoss, active)
-		time.Sleep(2 * time.Second)
-		n.wantHistory("2 outages", "connection refused", "server-01 was silent")
-	})
+	for _, delay := range []time.Duration{time.Millisecond, 140 * time.Millisecond} {
+		tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+			n.Net.SetDelay(delay, delay)
+			refusal := n.inject(portRefuses, active)
+			n.watch(15 * time.Second)
+			n.repair(refusal)
+			n.watch(10 * time.Second)
+			n.inject(powerLoss, active)
+			time.Sleep(2 * time.Second)
+			n.wantHistory("was down for 1", "connection refused", "!no outage", "!is down")
+		})
+	}
 }
 
 // Gossip has not found the active host dead yet, and no other one has replaced it.
@@ -125,7 +129,7 @@ func TestTakeoverOfUnhealthyHost(t *testing.T) {
 		n.deploy(serviceCrash)
 		n.watch(15 * time.Second)
 		if n.holder() != next {
-			t.Fatal("the story needs a takeover")
+			n.t.Fatal("the story needs a takeover")
 		}
 		n.inject(powerLoss, next)
 		n.watch(15 * time.Second)
@@ -166,11 +170,43 @@ func TestReturningTesterIsNotBlamed(t *testing.T) {
 		n.watch(10 * time.Second)
 		n.repair(away)
 		n.watch(10 * time.Second)
-		if state := stateOn(t, active); state != availability.Down {
-			t.Fatalf("with two testers, the service is %v", state)
+		if state := stateOn(n.t, active); state != availability.Down {
+			n.t.Fatalf("with two testers, the service is %v", state)
 		}
 		n.inject(powerLoss, active)
 		n.watch(15 * time.Second)
 		n.wantHistory("server-02 cannot reach", "!server-03 cannot reach", "was down for at least")
+	})
+}
+
+// Takeovers have failed during a short cut, long before the host dies.
+func TestOldSilenceStaysShort(t *testing.T) {
+	tellNight(t, hooksSetup, func(n *night, active *sim.Host) {
+		n.deploy(hookFailure)
+		cut := n.inject(switchFault, active)
+		time.Sleep(6 * time.Second)
+		n.repair(cut)
+		time.Sleep(2 * time.Minute)
+		n.inject(powerLoss, active)
+		time.Sleep(6 * time.Second)
+		n.wantHistory("2 outages")
+	})
+}
+
+// The active host has recovered while no other daemon ran. Later, its journal does not arrive.
+func TestRecoveryThatNobodySaw(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(daemonStop, n.Hosts[2])
+		n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(10 * time.Second)
+		crash := n.inject(serviceCrash, active)
+		time.Sleep(10 * time.Second)
+		away := n.inject(daemonStop, n.Hosts[1])
+		n.repair(crash)
+		time.Sleep(10 * time.Second)
+		n.repair(away)
+		time.Sleep(2 * time.Minute)
+		defer n.Net.Cut(func(from, to netip.Addr) bool { return to == active.Addr && from != to })()
+		wantWords(n.t, historyOn(n.t, n.Hosts[1], sim.Service, n.begin).Text(), "was down for at least 8.", "!is down")
 	})
 }
