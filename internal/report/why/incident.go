@@ -233,7 +233,8 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		case p.Code == problem.Undelivered.Code && in.hasReason(CloudDeclined):
 		default:
 			why := Reason{Code: Meanwhile, Time: p.from, Node: p.hosts[0], Detail: p.text, again: p.again}
-			why.followsOutage = p.from.After(o.to)
+			why.mayPrecede = p.from.Before(o.from) && p.to.Sub(o.from) < lookInterval
+			why.mayFollow = p.from.After(o.to)
 			if p.isRepaired { // the cause of the outage may not be
 				why.again = fmt.Sprintf("What %s had meanwhile was resolved at %s", brief(s.names(p.hosts)), s.clock(p.to))
 			}

@@ -53,8 +53,8 @@ type Reason struct {
 	isNeverServed bool
 	// couldNotServe reports, of an unknown cause, that Node has published that. A failed check and a stop look the same to other hosts.
 	couldNotServe bool
-	// followsOutage reports, of a problem, that it was first noticed after the end of the outage.
-	followsOutage bool
+	// mayPrecede and mayFollow report, of a problem, that it may lie outside of the outage: its ends are noticed up to 5 s late.
+	mayPrecede, mayFollow bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
 	isSampled bool
 }
@@ -205,7 +205,9 @@ func (t *timeline) short(r Reason) string {
 		return t.fill("releasing the service took {seconds} on {node}", r, "")
 	case r.isRecovery:
 		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
-	case r.followsOutage:
+	case r.mayPrecede:
+		return w.text + " or just before"
+	case r.mayFollow:
 		return w.text + " or just afterwards"
 	case r.isNeverServed:
 		return "as far as the journals go, no host has served it yet"

@@ -248,7 +248,7 @@ func (n *night) request(end <-chan struct{}) {
 	}
 }
 
-// forgive takes that a host is about to lose the service, or its daemon. A fault that is too young to show there is in
+// forgive takes that a host is about to lose the service, or to have another fault. One that is too young to show there is in
 // no report, as docs/limits.md says.
 func (n *night) forgive(h *sim.Host) {
 	isYoung := func(f *nightFault) bool {
@@ -319,9 +319,7 @@ const bootTakes = 10 * time.Second
 func (n *night) inject(trouble trouble, h *sim.Host) *nightFault {
 	f := &nightFault{trouble: trouble, host: h, from: time.Now(), undo: func() {}}
 	n.note("%s: %s", nameOf(h), trouble)
-	if slices.Contains(absences, trouble) || trouble == hostDrain {
-		n.forgive(h)
-	}
+	n.forgive(h)
 	n.mu.Lock()
 	n.faults = append(n.faults, f)
 	n.mu.Unlock()

@@ -22,6 +22,8 @@ const (
 	faultShows = 6 * time.Second
 	// repairShows is that time for a repair: two good checks, and the age of facts.
 	repairShows = 4 * time.Second
+	// journalsTake is how long a history waits for the journal of a silent host. The others are older by that.
+	journalsTake = 2 * time.Second
 	// inexact is by how much a beginning or an end may be wrong without a hedge: two intervals of a check, and a poll.
 	inexact = 2500 * time.Millisecond
 )
@@ -156,15 +158,15 @@ func (n *night) judgeHistory() why.History {
 func (n *night) judgeIncident(in why.Incident, past why.History) {
 	end := cmp.Or(in.End, past.Until)
 	for i, r := range in.Reasons {
-		until := end
-		if strings.Contains(in.Causes[i], "or just afterwards") {
-			until = end.Add(faultShows)
+		slack := inexact
+		if strings.Contains(in.Causes[i], "meanwhile or just") {
+			slack = faultShows
 		}
 		host := ""
 		if r.Node.IsValid() {
 			host = r.Node.String()
 		}
-		if n.isInvented(in.Causes[i], host, in.Begin.Add(-inexact), until) {
+		if n.isInvented(in.Causes[i], host, in.Begin.Add(-slack), end.Add(slack-inexact)) {
 			n.wrong("%s, and this cause is invented: %s", in.Title, in.Causes[i])
 		}
 	}
@@ -178,7 +180,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 	if !in.Unsure && n.failedAlways(in.Begin.Add(-inexact), in.Begin) {
 		n.wrong("%s, and it began earlier", in.Title)
 	}
-	if !in.Unsure && past.Until.Sub(end) > faultShows && n.failedAlways(end, end.Add(inexact)) {
+	if !in.Unsure && past.Until.Sub(end) > faultShows+journalsTake && n.failedAlways(end, end.Add(inexact)) {
 		n.wrong("%s, and it ended later", in.Title)
 	}
 }
@@ -186,7 +188,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 // judgeUptime looks for a time in which the client failed, and that counts as up. If all hosts can tell, it has to be down.
 func (n *night) judgeUptime(past why.History) {
 	var failing time.Duration
-	for at := n.begin; past.Until.Sub(at) > faultShows; at = at.Add(requestEvery) {
+	for at := n.begin; past.Until.Sub(at) > faultShows+journalsTake; at = at.Add(requestEvery) {
 		covers := func(from, to time.Time) bool { return !at.Before(from) && at.Before(cmp.Or(to, past.Until)) }
 		mayBeUnsure := len(past.Missing) > 0 || !n.wereAllPresent(at)
 		isTold := slices.ContainsFunc(past.Periods, func(p availability.Period) bool {
