@@ -147,6 +147,12 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 		r.choose()
 		r.want("OK", "SET", "kept", "1")
 		file := filepath.Join(r.dir, firstPart)
+		ok(t, needs.Poll(func() error { // while a slow disk syncs, Redis confirms a write up to 2 s before it appends it
+			if text, err := os.ReadFile(file); !strings.Contains(string(text), "kept") {
+				return errors.Join(errors.New("the file lacks the write"), err)
+			}
+			return nil
+		}))
 		crash := func(tail string) {
 			r.kill()
 			text, err := os.ReadFile(file)
