@@ -251,7 +251,7 @@ func (b tab) headline(t *testing.T) {
 	}}}}
 	b.open(t, s.tell(facts{self: {
 		Problems: []problem.Problem{problem.CheckFails.With(problem.AliasDetail{Alias: "www", Detail: "connection refused", Since: at})},
-		Lasting:  []availability.Period{{Subject: availability.OfService("www"), State: availability.Down, From: at}},
+		Lasting:  []availability.Period{{Subject: availability.OfService("www"), State: availability.Down, From: at, AfterService: true}},
 	}}), "#www")
 	b.shows(t, "critical", "www is DOWN for 5 min Cause: the check of www fails on 10.0.0.133: connection refused Repair the service on 10.0.0.133", "down 5 min")
 	b.Await(t, "document.querySelector('.remedy button.copy:has(code)').dataset.copy", "mrkmctl check www")
