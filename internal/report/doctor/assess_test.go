@@ -50,7 +50,7 @@ func (s *story) recordOutage(name string) {
 	tester.Facts.Witnessed = append(tester.Facts.Witnessed, availability.Witnessed{Period: p, BeganAt: active.Address})
 }
 
-// failListener gives web-1 a listener without a backend, which the client check of a service tests.
+// failListener adds a listener without a backend to web-1. The client check of a service tests it.
 func (s *story) failListener(name, alias string) {
 	s.read(fmt.Sprintf("raise web-1 no-backend alias=%s listener=%s since=03:29:00", alias, name))
 	facts := &s.host("web-1").Facts

@@ -61,7 +61,7 @@ func (x *search) collectRecords() {
 	x.records = all
 }
 
-// dateSubjects gives each standing the beginning that the hosts have recorded.
+// dateSubjects sets the beginning of each standing from what the hosts have recorded.
 func (x *search) dateSubjects() {
 	for subject, r := range x.records {
 		s, isJudged := x.standings[subject]

@@ -12,7 +12,7 @@ import (
 
 // This file finds the reloads that clients have noticed, or may have.
 
-// mentionChange tells of a reload that has changed the settings of a subject just before a harm to it, and returns it; nil: there is none.
+// mentionChange adds to an incident the reload that has changed the settings of a subject just before a harm to it, and returns it; nil: there is none.
 // It is no reason: clients may have been served after it.
 func (t *timeline) mentionChange(in *Incident, r *record) *Event {
 	concerns := func(key string) bool { return isKeyOf(key, r.subject) }
