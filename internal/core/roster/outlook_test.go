@@ -83,6 +83,7 @@ func TestFailover(t *testing.T) {
 		"active+voter standby+voter+stopped voter":             "would have no working host",
 		"active+only-copy standby":                             "would have no host with all transactions",
 		"active standby+unready":                               "would have only h2, which is not ready",
+		"active standby+unready standby+unready":               "would fail over to h2, which is not ready",
 		"active+strict standby":                                "would accept no writes (strict: too few replicas)",
 		"active+strict standby reserved":                       "would fail over to h2",
 	} {

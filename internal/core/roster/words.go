@@ -80,7 +80,7 @@ func (o Outlook) Text() string {
 	case o.Outcome == OnlyCopy:
 		return "would have no host with all transactions"
 	case o.Outcome == Attempt:
-		if next.KeepsTurn { // another host may be ready
+		if next.KeepsTurn || len(o.Successors) > 1 { // it need not be the only one
 			return "would fail over to " + next.Label() + ", which is not ready"
 		}
 		return "would have only " + next.Label() + ", which is not ready"
