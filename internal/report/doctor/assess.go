@@ -159,8 +159,7 @@ type search struct {
 	raised    map[netip.Addr]aliasIndex[problem.Problem] // the problems in the facts of each host
 	testing   map[string][]string                        // by listener, the aliases whose client checks test it on any host
 	found     []*fault
-	indexed   aliasIndex[*fault] // found, as it was when the present step began
-	occupied  map[string]bool    // see [availability.Sight]
+	occupied  map[string]bool // see [availability.Sight]
 	quorum    roster.Quorum
 	standings map[availability.Subject]availability.Standing
 	records   map[availability.Subject]subjectRecord

@@ -16,7 +16,7 @@ import (
 // explain removes the problems that follow from others. Their effects and precise causes pass to those.
 func (x *search) explain() {
 	explaining := x.indexFaults(slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return len(f.Explains) == 0 && f.Code != problem.MTU.Code }))
-	x.indexed = x.indexFaults(x.found)
+	ofMTU := slices.DeleteFunc(slices.Clone(x.found), func(f *fault) bool { return f.Code != problem.MTU.Code })
 	heirs := map[*fault]*fault{}
 	root := func(f *fault) *fault {
 		for heirs[f] != nil {
@@ -26,7 +26,7 @@ func (x *search) explain() {
 	}
 	for _, f := range x.found {
 		causes := explaining.about(f.Alias, x.Needs[f.Alias])
-		isCause := func(c *fault) bool { return c.explains(f) || x.isNeeded(c, f) || x.stalls(c, f) }
+		isCause := func(c *fault) bool { return c.explains(f) || x.isNeeded(c, f) || x.stalls(c, f, ofMTU) }
 		// Of two problems that explain each other, one stays.
 		if i := slices.IndexFunc(causes, func(c *fault) bool { return isCause(c) && root(c) != f }); i >= 0 {
 			heirs[f] = causes[i]
@@ -89,7 +89,7 @@ const noticedTogether = time.Minute
 
 // stalls reports whether requests get no response because large packets get lost. They have to get
 // lost on the path to each peer, and not since a time at which the requests still succeeded.
-func (x *search) stalls(cause, f *fault) bool {
+func (x *search) stalls(cause, f *fault, ofMTU []*fault) bool {
 	if cause.Code != problem.MTU.Code || !f.IsStall() {
 		return false
 	}
@@ -97,11 +97,10 @@ func (x *search) stalls(cause, f *fault) bool {
 	if len(peers) == 0 || !cause.losesLargePackets(f.Host, peers[0]) {
 		return false
 	}
-	ofHosts := x.indexed.about()
 	for _, peer := range peers {
 		isOnPath := func(c *fault) bool { return c.losesLargePackets(f.Host, peer) }
 		isOlder := func(c *fault) bool { return isOnPath(c) && c.isLongBefore(f) }
-		if !slices.ContainsFunc(ofHosts, isOnPath) || slices.ContainsFunc(ofHosts, isOlder) {
+		if !slices.ContainsFunc(ofMTU, isOnPath) || slices.ContainsFunc(ofMTU, isOlder) {
 			return false
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
 // for a listener of a service that has no backend, if the standbys have found one since, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
-	x.indexed = x.indexFaults(x.found)
+	faults := x.indexFaults(x.found)
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
 	for _, s := range services {
 		next, _ := s.Next()
@@ -29,9 +29,9 @@ func (x *search) adviseMoves(services []Service) {
 		case availability.IsOfResolver(f.Problem):
 			x.adviseOtherResolver(f, byName, harmAfter)
 		case f.Code == problem.NoBackend.Code:
-			x.adviseOtherListener(f, byName[cmp.Or(f.Alias, f.onlyHarmedService())])
+			x.adviseOtherListener(f, byName[cmp.Or(f.Alias, f.onlyHarmedService())], faults)
 		case len(standbys) == 0 && f.TryMove && f.harms(availability.OfService(f.Alias)):
-			x.adviseDrainedHost(f, byName[f.Alias])
+			x.adviseDrainedHost(f, byName[f.Alias], faults)
 		case len(standbys) == 0:
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
@@ -56,7 +56,7 @@ func (f *fault) onlyHarmedService() (name string) {
 }
 
 // adviseOtherListener offers a move to the standbys that have a backend for a listener, and no fault that stops all clients.
-func (x *search) adviseOtherListener(f *fault, s roster.Service) {
+func (x *search) adviseOtherListener(f *fault, s roster.Service, faults aliasIndex[*fault]) {
 	active := slices.IndexFunc(s.Candidates, func(c roster.Candidate) bool { return c.HasDuty() && slices.Contains(f.hosts, c.Address) })
 	if active < 0 {
 		return
@@ -67,7 +67,7 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service) {
 	}
 	working := slices.DeleteFunc(slices.Clone(standbys), func(c roster.Candidate) bool { return !works(c) })
 	if len(working) == 0 {
-		if name, commands, found := x.wayBack(s, s.Candidates[active].Address, works); found {
+		if name, commands, found := x.wayBack(s, s.Candidates[active].Address, faults, works); found {
 			f.offerWayOut("A backend passes the check of " + name + ", which is drained. " + commands)
 		}
 		return

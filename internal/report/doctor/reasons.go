@@ -22,9 +22,6 @@ var waysOut = map[problem.Code]*problem.Row{
 
 // noteReasons makes each fault a reason of an outage that keeps a host from ending it.
 func (x *search) noteReasons(s Service, impacts []impact) {
-	if s.State != availability.Down || !x.awaitsFailover(s) {
-		return
-	}
 	subject := availability.OfService(s.Name)
 	for _, f := range slices.Concat(faultsOf(impacts), x.faultsOfVoters(s)) {
 		if isDrainOfActive(f, s) {
@@ -47,7 +44,7 @@ func (x *search) noteRemovals(s Service) {
 	subject := availability.OfService(s.Name)
 	lastLoss := x.standings[subject].Since
 	awaitsDate := lastLoss.IsZero() && slices.ContainsFunc(s.Candidates, roster.Candidate.IsAlive)
-	if !s.Vacant || s.State != availability.Down || !x.awaitsFailover(s) || awaitsDate {
+	if !s.Vacant || awaitsDate {
 		return
 	}
 	for _, c := range s.Candidates {
@@ -75,14 +72,14 @@ func isDrainOfActive(f *fault, s Service) bool {
 // awaitsFailover reports whether another host would end an outage if it could. None would while the
 // active host passes its check, unless a cloud does not deliver its address or a unit dies without a ready standby.
 // And none has to while a takeover is under way, unless it is blocked, or one has failed before it.
-func (x *search) awaitsFailover(s Service) bool {
+func (x *search) awaitsFailover(s Service, faults []*fault) bool {
 	isTakingOver := func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting && !c.Failed }
 	if !slices.ContainsFunc(s.Candidates, roster.Candidate.Serves) {
-		return !slices.ContainsFunc(s.Candidates, isTakingOver) || s.Blocked || x.hasFailedTakeover(s.Name)
+		return !slices.ContainsFunc(s.Candidates, isTakingOver) || s.Blocked || x.hasFailedTakeover(s.Name, faults)
 	}
 	isFrozen := slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return c.Frozen })
 	hasStandby := slices.ContainsFunc(s.Candidates, isReadyStandby) && s.Quorum.Holds() && !s.Blocked && !isFrozen
-	return slices.ContainsFunc(x.indexed.about(s.Name), func(f *fault) bool {
+	return slices.ContainsFunc(faults, func(f *fault) bool {
 		return f.Alias == s.Name && (f.Code == problem.Undelivered.Code || f.isOfDyingUnit() && !hasStandby)
 	})
 }
@@ -92,9 +89,9 @@ func (f *fault) isOfDyingUnit() bool {
 }
 
 // hasFailedTakeover reports whether a host has failed to take over a service during its present outage.
-func (x *search) hasFailedTakeover(alias string) bool {
+func (x *search) hasFailedTakeover(alias string, faults []*fault) bool {
 	began := x.standings[availability.OfService(alias)].Since
-	return slices.ContainsFunc(x.indexed.about(alias), func(f *fault) bool {
+	return slices.ContainsFunc(faults, func(f *fault) bool {
 		isTakeover := f.Code == problem.TakeoverFailed.Code && !f.Is(problem.FailedInService.Row)
 		return isTakeover && f.Alias == alias && !f.Since.Before(began)
 	})

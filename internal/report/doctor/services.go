@@ -33,7 +33,7 @@ type impact struct {
 
 // services returns the services, and notes in each fault which of them it harms.
 func (x *search) services() (all []Service) {
-	x.indexed = x.indexFaults(x.found)
+	faults := x.indexFaults(x.found)
 	byAlias := map[string][]impact{}
 	var leaseless *fault
 	for _, f := range x.found {
@@ -55,8 +55,10 @@ func (x *search) services() (all []Service) {
 			impacts = append(impacts, impact{leaseless, effect{Effect: problem.Blocks}})
 		}
 		judged := x.judge(lowered(x.informed(s), impacts), impacts)
-		x.noteReasons(judged, impacts)
-		x.noteRemovals(judged)
+		if judged.State == availability.Down && x.awaitsFailover(judged, faults.about(s.Name)) {
+			x.noteReasons(judged, impacts)
+			x.noteRemovals(judged)
+		}
 		all = append(all, judged)
 	}
 	slices.SortStableFunc(all, func(a, b Service) int {
