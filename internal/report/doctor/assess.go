@@ -158,6 +158,7 @@ type search struct {
 	own       *Host
 	raised    map[netip.Addr]aliasIndex[problem.Problem] // the problems in the facts of each host
 	testing   map[string][]string                        // by listener, the aliases whose client checks test it on any host
+	testedBy  map[availability.Subject][]string          // [Listener.TestedBy] of each listener on each host
 	found     []*fault
 	occupied  map[string]bool // see [availability.Sight]
 	quorum    roster.Quorum

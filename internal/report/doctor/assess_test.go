@@ -9,9 +9,11 @@ import (
 )
 
 // BenchmarkAssess has many services with the same fault. Twice as many should take twice as long.
+// Only listeners at all addresses can concern each service, and a host tells [MaxListeners] at most.
 func BenchmarkAssess(b *testing.B) {
 	for _, fault := range []struct{ name, service, problem string }{
 		{"listeners", "web-1:active web-2:standby", "unreached"},
+		{"wildcard-listeners", "web-1:active web-2:standby", "unreached"},
 		{"check", "web-1:unhealthy web-2:inactive", "check-fails"},
 		{"client-check", "web-1:active web-2:standby", "unreached"},
 		{"drained", "web-1:active web-2:drained", "unreached"},
@@ -25,8 +27,11 @@ func BenchmarkAssess(b *testing.B) {
 					s.read(fmt.Sprintf("service shop-%d %s", i, fault.service))
 					s.read(fmt.Sprintf("raise web-1 %s alias=shop-%d detail=refused since=03:29:00", fault.problem, i))
 					s.recordOutage(fmt.Sprint("shop-", i))
-					if fault.name == "listeners" {
-						s.failListener(fmt.Sprint("front-", i), fmt.Sprint("shop-", i))
+					switch fault.name {
+					case "listeners":
+						s.failListener(fmt.Sprint("front-", i), fmt.Sprint("shop-", i), fmt.Sprint("alias=shop-", i))
+					case "wildcard-listeners":
+						s.failListener(fmt.Sprint("front-", i), fmt.Sprint("shop-", i), "address=0.0.0.0")
 					}
 				}
 				for b.Loop() {
@@ -51,8 +56,8 @@ func (s *story) recordOutage(name string) {
 }
 
 // failListener adds a listener without a backend to web-1. The client check of a service tests it.
-func (s *story) failListener(name, alias string) {
-	s.read(fmt.Sprintf("raise web-1 no-backend alias=%s listener=%s since=03:29:00", alias, name))
+func (s *story) failListener(name, alias, place string) {
+	s.read(fmt.Sprintf("raise web-1 no-backend %s listener=%s since=03:29:00", place, name))
 	facts := &s.host("web-1").Facts
 	facts.Listeners = append(facts.Listeners, Listener{Name: name, TestedBy: []string{alias}})
 }

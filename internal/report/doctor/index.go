@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 )
 
@@ -42,14 +43,21 @@ func (index aliasIndex[T]) about(aliases ...string) (items []T) {
 // indexHosts prepares the facts of all hosts for the questions about single services.
 func (x *search) indexHosts() {
 	x.testing, x.raised = map[string][]string{}, map[netip.Addr]aliasIndex[problem.Problem]{}
+	x.testedBy = map[availability.Subject][]string{}
 	for _, h := range x.Hosts {
 		for _, l := range h.Facts.Listeners {
+			x.testedBy[availability.OfListener(l.Name, h.Address)] = l.TestedBy
 			x.testing[l.Name] = append(x.testing[l.Name], l.TestedBy...)
 		}
 	}
 	for _, h := range x.Hosts {
 		x.raised[h.Address] = newAliasIndex(h.Facts.Problems, x.aliasesOf)
 	}
+}
+
+// tests reports whether the client check of an alias tests only a listener, at a host.
+func (x *search) tests(alias, listener string, host netip.Addr) bool {
+	return slices.Contains(x.testedBy[availability.OfListener(listener, host)], alias)
 }
 
 // aliasesOf returns the aliases that a problem can concern: its own, and those whose client checks test its listener.

@@ -53,18 +53,14 @@ func (l Listener) isAt(other Listener) bool {
 	return hasAddress && l.Listen.Port() == other.Listen.Port() && l.Network == other.Network
 }
 
-// aliasesTesting returns [Listener.TestedBy] of one of the listeners of a host.
-func (f Facts) aliasesTesting(listener string) []string {
-	if i := slices.IndexFunc(f.Listeners, func(l Listener) bool { return l.Name == listener }); i >= 0 {
-		return f.Listeners[i].TestedBy
-	}
-	return nil
-}
-
 // AliasesTesting returns [Listener.TestedBy] of the listeners with a name on all hosts, sorted.
 func (a Assessment) AliasesTesting(listener string) (all []string) {
 	for _, h := range a.members {
-		all = append(all, h.Facts.aliasesTesting(listener)...)
+		for _, l := range h.Facts.Listeners {
+			if l.Name == listener {
+				all = append(all, l.TestedBy...)
+			}
+		}
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

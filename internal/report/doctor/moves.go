@@ -106,8 +106,7 @@ func (x *search) harmOn(next roster.Candidate, s roster.Service) (worst problem.
 	}
 	facts := cmp.Or(x.hosts[next.Address], &Host{}).Facts
 	for _, p := range x.raised[next.Address].about(s.Name) {
-		isOfAlias := p.Alias == s.Name || slices.Contains(p.Also, s.Name) ||
-			slices.Contains(facts.aliasesTesting(p.Arguments["listener"]), s.Name)
+		isOfAlias := p.Alias == s.Name || slices.Contains(p.Also, s.Name) || x.tests(s.Name, p.Arguments["listener"], next.Address)
 		isOfItsResolver := availability.ReachesVIPs(p) && slices.Contains(facts.ResolverOf, s.Name)
 		if cmp.Or(p.Host, next.Address) == next.Address && (isOfAlias || isOfItsResolver) {
 			worst = max(worst, p.Harm())

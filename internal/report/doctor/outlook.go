@@ -116,7 +116,7 @@ func (x *search) standbysWithoutBackend() {
 		if f.Code != problem.NoBackend.Code {
 			continue
 		}
-		testing, backends := cmp.Or(x.hosts[f.Host], &Host{}).Facts.aliasesTesting(f.Arguments["listener"]), x.failingBackends(f)
+		testing, backends := x.testedBy[availability.OfListener(f.Arguments["listener"], f.Host)], x.failingBackends(f)
 		for _, s := range x.Services {
 			if !slices.Contains(testing, s.Name) || x.standings[availability.OfService(s.Name)].State != availability.Up {
 				continue

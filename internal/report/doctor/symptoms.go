@@ -82,7 +82,7 @@ func (x *search) failsAtAddress(f, check *fault) bool {
 		return slices.Contains(f.hosts, check.Host) && slices.Contains(facts.ResolverOf, check.Alias)
 	}
 	return slices.ContainsFunc(f.effects, func(e effect) bool {
-		isTested := e.alias == check.Alias || slices.Contains(facts.aliasesTesting(e.harms.Name), check.Alias)
+		isTested := e.alias == check.Alias || x.tests(check.Alias, e.harms.Name, check.Host)
 		return e.host == check.Host && isTested && e.harms.Kind == availability.Listener &&
 			(x.standings[e.harms].State == availability.Down || slices.Contains(problem.OfNewClients, f.Code))
 	})
