@@ -57,6 +57,24 @@ func TestMoveAvoidsStandbyWithoutBackend(t *testing.T) {
 	one.says(t, "server-02 is active … CLIENTS MAY FAIL", "move", "web", "server-02", "--force")
 }
 
+// TestOutageWithoutBackend: the active host and the next one lose the only backend. The advice
+// ends the outage, and the history on another host has the listener as its cause.
+func TestOutageWithoutBackend(t *testing.T) {
+	parallel(t)
+	l, all := clientCheckLabAt(t, "9000", listenerToFirstHost)
+	one, unfit, three := all[0], all[1], all[2]
+	unfit.loseBackend(t)
+	one.says(t, "server-02 would probably fail clients of web", "move", "web", "server-02", "--dry-run")
+	one.loseBackend(t)
+	three.says(t, "is DOWN … mrkmctl move web server-03 … server-02 (not ready)", "status")
+	if answer := ask(t.Context(), l.bridge, net.JoinHostPort(vip, "9000")); answer != "" {
+		t.Fatalf("during that outage, a client gets %q", answer)
+	}
+	three.mrkmctl(t, "move", "web", "server-03")
+	l.awaitListener(t, "the move")
+	three.says(t, "web was down for … Cause: … the listener front on server-01 … no backend", "why", "web", "--since", "1h")
+}
+
 // TestDrainAvoidsStandbyAfterFailedTakeover: the host in place of the one without a backend fails, and a third one serves.
 func TestDrainAvoidsStandbyAfterFailedTakeover(t *testing.T) {
 	parallel(t)

@@ -73,7 +73,8 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service, faults aliasInd
 		return
 	}
 	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move " + string(shell.Word(s.Name))
-	if next, _ := s.Next(); len(working) < len(standbys) || x.harmOn(next, s) == problem.AllClients {
+	allWork := len(working) == len(s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Standby }))
+	if next, _ := s.Next(); !allWork || x.harmOn(next, s) == problem.AllClients {
 		name := x.name(working[0].Address)
 		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name))
 	}

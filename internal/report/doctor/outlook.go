@@ -90,7 +90,7 @@ func (x *search) deafStandbys() {
 }
 
 // missingResolvers takes the readiness from standbys that lack the DNS server which the clients of
-// a service use. That keeps no host from taking over, so it is no reason of an outage.
+// a service use.
 func (x *search) missingResolvers() {
 	for _, f := range x.found {
 		if f.Code != problem.NoDNS.Code {
@@ -102,14 +102,14 @@ func (x *search) missingResolvers() {
 				continue
 			}
 			f.Problem = f.As(problem.NoDNSAtVIP.Row)
-			if c.Role == roster.Standby && x.standings[availability.OfService(s.Name)].State != availability.Down {
+			if c.Role == roster.Standby {
 				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
 			}
 		}
 	}
 }
 
-// standbysWithoutBackend takes the readiness from the standbys of a working service whose client check tests a listener
+// standbysWithoutBackend takes the readiness from the standbys of a service whose client check tests a listener
 // that has no backend there. A backend on the standby itself may start with the takeover.
 func (x *search) standbysWithoutBackend() {
 	for _, f := range x.found {
@@ -118,7 +118,7 @@ func (x *search) standbysWithoutBackend() {
 		}
 		testing, backends := x.testedBy[availability.OfListener(f.Arguments["listener"], f.Host)], x.failingBackends(f)
 		for _, s := range x.Services {
-			if !slices.Contains(testing, s.Name) || x.standings[availability.OfService(s.Name)].State != availability.Up {
+			if !slices.Contains(testing, s.Name) {
 				continue
 			}
 			c, _ := s.Candidate(f.Host)

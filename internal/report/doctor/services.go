@@ -31,6 +31,12 @@ type impact struct {
 	effect effect
 }
 
+// obstacles leaves out the doubts that failovers ignore. They keep no host from taking over, so they
+// are no reasons of an outage.
+func obstacles(all []impact) []impact {
+	return slices.DeleteFunc(slices.Clone(all), func(i impact) bool { return i.effect.keepsTurn })
+}
+
 // services returns the services, and notes in each fault which of them it harms.
 func (x *search) services() (all []Service) {
 	faults := x.indexFaults(x.found)
@@ -56,7 +62,7 @@ func (x *search) services() (all []Service) {
 		}
 		judged := x.judge(lowered(x.informed(s), impacts), impacts)
 		if judged.State == availability.Down && x.awaitsFailover(judged, faults.about(s.Name)) {
-			x.noteReasons(judged, impacts)
+			x.noteReasons(judged, obstacles(impacts))
 			x.noteRemovals(judged)
 		}
 		all = append(all, judged)
@@ -119,7 +125,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	switch {
 	case standing.Vacant:
 		starting := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting })
-		f := cmp.Or(blocker, x.causeOfOutage(s, standing, impacts))
+		f := cmp.Or(blocker, x.causeOfOutage(s, standing, obstacles(impacts)))
 		if f != nil && f.isAftermath() {
 			f = behindAftermath(f, starting, impacts)
 		}
