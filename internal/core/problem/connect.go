@@ -50,13 +50,3 @@ func (p Problem) AfterConnect(err error) Problem {
 	}
 	return p
 }
-
-// AfterConnectText is [Problem.AfterConnect] for an error that has travelled as a text.
-func (p Problem) AfterConnectText(failure string) Problem {
-	for _, own := range ownErrors {
-		if strings.HasSuffix(failure, own.err.Error()) {
-			return p.AfterConnect(own.err)
-		}
-	}
-	return p
-}

@@ -63,23 +63,17 @@ func RouteProblem(from netip.Addr, to netip.AddrPort) string {
 	return "" // such as an address that is not on this machine
 }
 
-// Connect returns why the kernel has no route to another host, and why that takes no TCP connection, "" if there is no reason.
-func Connect(ctx context.Context, from netip.Addr, to netip.AddrPort) (route, tcp string) {
-	dialer := net.Dialer{Timeout: connectPatience, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
-	conn, err := dialer.DialContext(ctx, "tcp", to.String())
-	if err != nil {
-		return RouteProblem(from, to), err.Error()
-	}
-	_ = conn.Close()
-	return RouteProblem(from, to), ""
-}
-
-// Refuses reports whether another host refuses TCP connections to a port. So the host runs.
-func Refuses(ctx context.Context, from netip.Addr, to netip.AddrPort) bool {
+// Connect opens a TCP connection to another host, and closes it.
+func Connect(ctx context.Context, from netip.Addr, to netip.AddrPort) error {
 	dialer := net.Dialer{Timeout: connectPatience, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))}
 	conn, err := dialer.DialContext(ctx, "tcp", to.String())
 	if err == nil {
 		_ = conn.Close()
 	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return err
+}
+
+// Refuses reports whether another host refuses TCP connections to a port. So the host runs.
+func Refuses(ctx context.Context, from netip.Addr, to netip.AddrPort) bool {
+	return errors.Is(Connect(ctx, from, to), syscall.ECONNREFUSED)
 }

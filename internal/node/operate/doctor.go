@@ -251,8 +251,7 @@ func (c *Commands) disproves(ctx context.Context, p problem.Problem) bool {
 	case problem.MTU.Code:
 		return c.ping(ctx, p.Peers[0], fullPacket)
 	case problem.NoTCP.Code:
-		_, failure := machine.Connect(ctx, c.View().Self(), c.Gossip.At(p.Peers[0]))
-		return failure == ""
+		return machine.Connect(ctx, c.View().Self(), c.Gossip.At(p.Peers[0])) == nil
 	}
 	return false
 }
@@ -285,13 +284,16 @@ func (c *Commands) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
 		}
 	}
 	if !c.Simulated {
-		l.NoRoute, l.TCP = machine.Connect(ctx, c.View().Self(), c.Gossip.At(to))
+		if err := machine.Connect(ctx, c.View().Self(), c.Gossip.At(to)); err != nil {
+			l.TCP, l.TCPError = err.Error(), err
+		}
+		l.NoRoute = machine.RouteProblem(c.View().Self(), c.Gossip.At(to))
 		if l.NoRoute == "" && l.Received+l.Late == 0 { // an overlap does no harm while responses come
 			l.NoRoute = c.overlap(to)
 		}
 	}
 	if l.TCP != "" && l.Received > 0 && !(responded && c.ping(ctx, to, 1)) { // its daemon may have been away
-		l.TCP = ""
+		l.TCP, l.TCPError = "", nil
 	}
 	return l
 }

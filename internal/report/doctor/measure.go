@@ -36,6 +36,8 @@ type Link struct {
 	Large bool `json:"large"`
 	// TCP is why no connection could be opened; "" if one was.
 	TCP string `json:"tcp,omitempty"`
+	// TCPError is the error behind TCP. Only the host that has measured has it.
+	TCPError error `json:"-"`
 	// NoRoute is why the sender has no working route to the other host; "" if it has one.
 	NoRoute string `json:"no_route,omitempty"`
 	// Ahead is how many seconds the clock of the other host is ahead.
@@ -80,7 +82,7 @@ func (r Report) Measured(port uint16, directory string) (all []problem.Problem) 
 		default:
 			add(l.isMany(lost), loss)
 			add(!l.Large, problem.MTU.With(path("")))
-			add(l.TCP != "", problem.NoTCP.With(path(l.TCP)).AfterConnectText(l.TCP))
+			add(l.TCP != "", problem.NoTCP.With(path(l.TCP)).AfterConnect(l.TCPError))
 		}
 		offset := seconds(l.Ahead).Abs()
 		add(offset > wrongTime, problem.Clock.With(problem.Offset{Peer: l.To, Offset: offset}))
