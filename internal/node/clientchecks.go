@@ -7,6 +7,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/node/clientcheck"
 )
 
@@ -15,7 +16,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	if probe == nil {
 		probe = clientcheck.RealProbe(c.config)
 	}
-	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.state, c.journal, c.Peers)
+	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.isSilentActive, c.state, c.journal, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
@@ -27,6 +28,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.Commands.ProvenChecks = c.observer.Proven
 	c.Commands.TestedBy = c.observer.TestedBy
 	c.Commands.Witnessed = c.tester.Witnessed
+	c.Commands.ServedInSilence = c.tester.ServedInSilence
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)
 }
@@ -34,6 +36,16 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 // dutyProblems returns those of the duties, in the light of their client checks.
 func (c *Core) dutyProblems() []problem.Problem {
 	return availability.Weigh(c.duties.Problems(), c.observer.Reach)
+}
+
+// isSilentActive is a [clientcheck.IsSilentActive].
+func (c *Core) isSilentActive(alias string, host netip.Addr, since time.Time) bool {
+	if life := c.gossip.Life(host); life.Far || life.Last.After(since) {
+		return false
+	}
+	s := roster.ServiceOf(c.View(), alias, nil)
+	active, _ := s.Candidate(host)
+	return s.IsLastActive(active) && !active.IsGone()
 }
 
 // mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.

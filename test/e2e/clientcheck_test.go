@@ -56,6 +56,35 @@ func TestClientCheck(t *testing.T) {
 	}
 }
 
+// TestClientCheckOfSilentHost: during a freeze, only the tests of the standbys tell blocked gossip from a cut.
+func TestClientCheckOfSilentHost(t *testing.T) {
+	parallel(t)
+	for _, c := range []struct{ passes, status, history, answer string }{
+		{"tcp dport " + vipPort + " accept; tcp sport " + vipPort + " accept;", "the state of web is unknown", "had no response from server-01", "server-01"},
+		{"", "web is DOWN", "web was down for … did not hear it … frozen", ""},
+	} {
+		t.Run(c.status, func(t *testing.T) {
+			l, all := clientCheckLab(t)
+			active, standby := all[0], all[1]
+			standby.mrkmctl(t, "freeze", "web")
+			rules := c.passes + " iifname eth0 drop; oifname eth0 drop;"
+			run(t, "ip", "netns", "exec", active.ns, "nft", "table ip wall { "+
+				"chain input { type filter hook input priority 0; "+rules+" }; chain output { type filter hook output priority 0; "+rules+" }; }")
+			standby.says(t, c.status+" … server-01 (dead)", "status")
+			if answer := ask(t.Context(), l.bridge, net.JoinHostPort(vip, vipPort)); answer != c.answer {
+				t.Fatalf("status says that %s, and a client gets %q", c.status, answer)
+			}
+			run(t, "ip", "netns", "exec", active.ns, "nft", "flush ruleset")
+			for _, h := range all {
+				h.says(t, "WARNING: web is frozen", "status")
+			}
+			if text := standby.says(t, c.history, "why", "web", "--since", "1h"); c.answer != "" && strings.Contains(text, "down for") {
+				t.Fatalf("clients were served:\n%s", text)
+			}
+		})
+	}
+}
+
 // TestClientCheckOfStolenAddress: another machine takes the address without a word, and its neighbours believe it.
 func TestClientCheckOfStolenAddress(t *testing.T) {
 	parallel(t)

@@ -22,7 +22,8 @@ type Sight struct {
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
-	// Occupied has the services for whose virtual IPs a machine answers to a standby that would take over.
+	// Occupied has the services for whose virtual IPs a machine answers to a standby that would take over,
+	// or to a tester that does not hear the active host.
 	Occupied map[string]bool
 	// Outside reports that the own host takes no part in the cluster, so it does not know what the others serve.
 	Outside bool

@@ -1,10 +1,10 @@
 // Package clientcheck tests services as their clients do: from other hosts, at the virtual IP.
 //
 // The [Observer] of the active host polls up to three other candidates. The [Tester] of each runs the
-// client-check of its own file while it is polled, and replies with the latest results. So only hosts
-// that hear the active one test, and nobody tests while no host has the virtual IPs. Package availability chooses the
-// testers, and judges their results.
+// client-check of its own file while it is polled, and replies with the latest results. So nobody tests
+// while no host has the virtual IPs. Package availability chooses the testers, and judges their results.
+// If the active host falls silent, its testers go on until it is back or replaced.
 //
-// The outcome is a list of problems and nothing else. This package knows neither records nor duties,
+// The outcome is only for reports. This package knows neither records nor duties,
 // so it cannot move a service.
 package clientcheck

@@ -27,11 +27,12 @@ const (
 	delayStep = 185_410 * time.Microsecond
 )
 
-// Tester runs client checks for the active hosts that poll it. Without polls, it does nothing.
+// Tester runs client checks for the active hosts that poll it.
 type Tester struct {
-	probe  Probe
-	state  *state.File
-	polled wake.Signal // a poll has come
+	probe          Probe
+	isSilentActive IsSilentActive
+	state          *state.File
+	polled         wake.Signal // a poll has come
 
 	mu      sync.Mutex // guards what follows, and each series
 	checks  map[string]clientCheck
@@ -58,6 +59,7 @@ type series struct {
 	succeedingSince time.Time
 	// glitches include those at earlier active hosts.
 	glitches availability.Glitches
+	unpolled unpolled
 }
 
 // seriesID differs if earlier results say nothing about the present.
@@ -68,8 +70,8 @@ type seriesID struct {
 }
 
 // NewTester returns the tester of a host, and lets it handle polls.
-func NewTester(probe Probe, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
-	t := &Tester{probe: probe, state: file, polled: wake.New(), series: map[string]*series{}}
+func NewTester(probe Probe, isSilentActive IsSilentActive, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
+	t := &Tester{probe: probe, isSilentActive: isSilentActive, state: file, polled: wake.New(), series: map[string]*series{}}
 	t.witness = witness{journal: notes, noted: map[string]notedVerdict{}, unrefuted: map[string]availability.Witnessed{}}
 	pollRequest.Handle(peers, t.handlePoll)
 	return t
@@ -103,7 +105,7 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 			s = s.next(id)
 			t.series[alias] = s
 		}
-		s.polled = now
+		s.polled, s.unpolled = now, unpolled{due: now.Add(pollsMissed)}
 		if p.Begin && now.Sub(s.wanted) >= minGap {
 			s.wanted, s.isDue = now, true
 		}
@@ -115,15 +117,16 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 	return results
 }
 
-// Run runs the tests that polls ask for, until ctx is done.
+// Run runs the tests, until ctx is done.
 func (t *Tester) Run(ctx context.Context) error {
 	var testing sync.WaitGroup
 	defer testing.Wait()
-	var expiry <-chan time.Time
+	var expiry, unpolledDue <-chan time.Time
 	for {
 		select {
 		case <-t.polled:
 		case <-expiry:
+		case <-unpolledDue:
 		case <-ctx.Done():
 			return nil
 		}
@@ -134,6 +137,10 @@ func (t *Tester) Run(ctx context.Context) error {
 				delay := s.nextDelay()
 				testing.Go(func() { t.test(ctx, c, s, delay) })
 			}
+		}
+		unpolledDue = nil
+		if next := t.testUnpolled(ctx, &testing, time.Now()); !next.IsZero() {
+			unpolledDue = time.After(time.Until(next))
 		}
 		if expiry = nil; t.witness.expire(time.Now()) {
 			expiry = time.After(testInterval)
@@ -149,10 +156,8 @@ func (t *Tester) test(ctx context.Context, c clientCheck, s *series, delay time.
 	case <-ctx.Done():
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
 	began := time.Now()
-	err := t.probe(limited, c.duty)
+	err := t.run(ctx, c)
 	if ctx.Err() != nil {
 		return // the daemon stops
 	}
@@ -162,6 +167,13 @@ func (t *Tester) test(ctx context.Context, c clientCheck, s *series, delay time.
 		t.state.NoteProvenCheck(c.duty.Name, c.fingerprint)
 	}
 	s.add(began, err)
+}
+
+// run runs a check once, within its timeout.
+func (t *Tester) run(ctx context.Context, c clientCheck) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return t.probe(ctx, c.duty)
 }
 
 // next returns the series that follows this one, which may be nil.

@@ -96,7 +96,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	statics := c.checkedStatics()
 	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
 	r.ResolverOf = c.dnsAliases()
-	occupied := slices.Sorted(maps.Keys(c.Duties.Occupied()))
+	occupied := slices.Sorted(maps.Keys(c.occupied()))
 	r.Occupied = occupied[:min(len(occupied), maxHarms)]
 	r.Checked, r.Unchecked = byCheck(cfg)
 	lasting := c.stillLasting()

@@ -61,6 +61,8 @@ type Options struct {
 	TestedBy func() map[string][]string
 	// Witnessed returns [doctor.Facts.Witnessed].
 	Witnessed func() []availability.Witnessed
+	// ServedInSilence returns the aliases whose client checks pass although their active hosts are silent.
+	ServedInSilence func() []string
 	// Listeners returns those of the load balancer; nil: there is none.
 	Listeners func() []doctor.Listener
 	// HasDNSPort reports whether the DNS server listens. It is set together with Listeners.

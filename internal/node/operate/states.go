@@ -147,7 +147,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	statics := c.checkedStatics()
 	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics)}
 	sight.ResolverOf = map[netip.Addr][]string{self: c.dnsAliases()}
-	sight.Occupied = c.Duties.Occupied()
+	sight.Occupied = c.occupied()
 	for _, p := range c.ownProblems() {
 		if !p.Host.IsValid() || p.Host == self {
 			sight.Problems = append(sight.Problems, p.At(self))
@@ -176,6 +176,15 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		}
 	}
 	return look
+}
+
+// occupied returns [availability.Sight.Occupied].
+func (c *Commands) occupied() map[string]bool {
+	all := c.Duties.Occupied()
+	for _, alias := range c.ServedInSilence() {
+		all[alias] = true
+	}
+	return all
 }
 
 // lastHeartbeats returns those of the hosts that have just fallen silent. A service knows that of a

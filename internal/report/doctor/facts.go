@@ -28,7 +28,7 @@ type Facts struct {
 	HeldBack []string `json:"held_back,omitempty"`
 	// Preempting are the aliases that have preempt there, which would undo a move.
 	Preempting []string `json:"preempting,omitempty"`
-	// Occupied are the aliases that the host would take over, if no other machine answered for their virtual IPs.
+	// Occupied is the part of [availability.Sight.Occupied] that the host has found.
 	Occupied []string `json:"occupied,omitempty"`
 	// Lost are the duties that left this host in the last quarter of an hour because something failed.
 	Lost []Loss `json:"lost,omitempty"`

@@ -76,6 +76,10 @@ const (
 	// status, that is over. Error has what the test of this node found.
 	Tested Event = "tested"
 
+	// Peer is active for Alias, and silent. The client check of this node has failed with Error for Unnoticed
+	// seconds, or has passed. That holds until the next such entry, or the end of the silence.
+	TestedSilent Event = "tested-silent"
+
 	// Found is the reason if Peer was active already when this node met it.
 	Found = "found"
 

@@ -274,7 +274,7 @@ func (t *timeline) crashes() (all []*Incident) {
 
 // absences returns when hosts missed each other, unless a daemon had ended or a trouble explains it.
 func (t *timeline) absences(troubles []*trouble, stories []*story) (all []*Incident) {
-	misses := selected(slices.Concat(t.misses, t.shortCuts()), func(m *miss) bool { return !t.isExplained(m, troubles) })
+	misses := selected(slices.Concat(t.misses, t.shortCuts(), shortLoneSilences(stories)), func(m *miss) bool { return !t.isExplained(m, troubles) })
 	slices.SortStableFunc(misses, func(a, b *miss) int { return a.from.Compare(b.from) })
 	for len(misses) > 0 {
 		n := 1

@@ -160,8 +160,8 @@ func (s *story) unwatched(t *tenure) (all []*lapse) {
 			all = append(all, &lapse{span: r.span})
 		}
 	}
-	for _, cut := range s.cuts(t.node, t.span) { // its host does not notice that
-		if !slices.ContainsFunc(t.lapses, func(l *lapse) bool { return l.widened(heardLately).has(cut.from) }) {
+	for _, cut := range slices.Concat(s.cuts(t.node, t.span), s.loneSilences(t)) { // its host does not notice that
+		if !t.explains(cut) {
 			all = append(all, &lapse{span: cut.span})
 		}
 	}

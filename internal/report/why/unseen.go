@@ -56,6 +56,7 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		if i+1 < len(o.reasons) {
 			part.to = o.reasons[i+1].Time
 		}
+		silent := part
 		switch {
 		case r.Code == Unheard:
 			part.to = s.reachedOthersUntil(r, part)
@@ -66,11 +67,26 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		default:
 			part.to = s.addressKeptUntil(part)
 		}
-		if part.to.After(part.from) {
+		parts := []span{part}
+		for _, passed := range s.passedTests(r.Node, silent) {
+			if passed.touches(part) {
+				parts[0] = parts[0].join(passed)
+			} else {
+				parts = append(parts, passed)
+			}
+		}
+		for _, part := range selected(parts, func(p span) bool { return p.to.After(p.from) }) {
 			all = append(all, &lapse{part, r})
 		}
 	}
 	return all
+}
+
+// endIfServedAgain ends an outage if the tests of its silent host pass again.
+func (o *outage) endIfServedAgain() {
+	if n := len(o.unseen) - 1; n >= 0 && o.unseen[n].lasts() && o.unseen[n].from.After(o.from) {
+		o.to, o.unseen = o.unseen[n].from, o.unseen[:n]
+	}
 }
 
 // reachedOthersUntil returns until when a host may have served although another one did not hear it. A third one got the news of its

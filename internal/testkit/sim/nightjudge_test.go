@@ -82,13 +82,6 @@ func (n *night) wereAllPresent(at time.Time) bool {
 	})
 }
 
-// had reports whether any host had a trouble at a time.
-func (n *night) had(trouble trouble, at time.Time) bool {
-	return slices.ContainsFunc(n.faults, func(f *nightFault) bool {
-		return f.trouble == trouble && !f.from.After(at) && !cmp.Or(f.to, at).Before(at)
-	})
-}
-
 // isInvented reports whether a cause names a fault that its host did not have between two times. Without a host, any host counts.
 func (n *night) isInvented(cause, host string, from, to time.Time) bool {
 	for words, troubles := range blames {
@@ -177,10 +170,17 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 	if told := time.Duration(in.Out * float64(time.Second)); !in.AtMost && told-failed > time.Duration(in.Times)*inexact {
 		n.wrong("%s, and the client failed for %v", in.Title, failed)
 	}
-	if !in.Unsure && n.failedAlways(in.Begin.Add(-inexact), in.Begin) {
+	// lacks reports whether the client has failed in a time beside the outage, which no other outage has.
+	lacks := func(from, to time.Time) bool {
+		middle := from.Add(to.Sub(from) / 2)
+		return !in.Unsure && n.failedAlways(from, to) && !slices.ContainsFunc(past.Periods, func(p availability.Period) bool {
+			return p.State == availability.Down && p.From.Before(middle) && cmp.Or(p.To, past.Until).After(middle)
+		})
+	}
+	if lacks(in.Begin.Add(-inexact), in.Begin) {
 		n.wrong("%s, and it began earlier", in.Title)
 	}
-	if !in.Unsure && past.Until.Sub(end) > faultShows+journalsTake && n.failedAlways(end, end.Add(inexact)) {
+	if past.Until.Sub(end) > faultShows+journalsTake && lacks(end, end.Add(inexact)) {
 		n.wrong("%s, and it ended later", in.Title)
 	}
 }
@@ -197,8 +197,7 @@ func (n *night) judgeUptime(past why.History) {
 		for _, u := range past.Uptimes {
 			isTold = isTold || mayBeUnsure && slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
 		}
-		isUnrecorded := n.had(serviceFreeze, at) && n.had(switchFault, at) // docs/limits.md: an active host that is cut off
-		if failing += requestEvery; isTold || isUnrecorded || !n.failedAlways(at, at) {
+		if failing += requestEvery; isTold || !n.failedAlways(at, at) {
 			failing = 0
 		}
 		if failing == repairShows {

@@ -1,0 +1,108 @@
+package sim_test
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories the active host falls silent, and no standby may take over. The client of TestRandomNight judges them.
+
+// obstacles keep both standbys from taking over. The keys are words of the history.
+var obstacles = map[string]func(*night){
+	"frozen":      func(n *night) { n.inject(serviceFreeze, n.Hosts[1]) },
+	"drained":     func(n *night) { n.inject(hostDrain, n.Hosts[1]); n.inject(hostDrain, n.Hosts[2]) },
+	"failed, too": func(n *night) { n.inject(serviceCrash, n.Hosts[1]); n.inject(serviceCrash, n.Hosts[2]) },
+}
+
+// blockGossip cuts the daemon of a host off. Its clients are still served.
+func (n *night) blockGossip(h *sim.Host) (undo func()) {
+	return n.Net.Cut(func(from, to netip.Addr) bool { return from != to && (from == h.Addr || to == h.Addr) })
+}
+
+func (n *night) historyOn(h *sim.Host) string { return historyOn(n.t, h, sim.Service, n.begin).Text() }
+
+// Gossip finds the host dead only in the longer cut.
+func TestCutWithoutTakeover(t *testing.T) {
+	for reason, prevent := range obstacles {
+		for _, length := range []time.Duration{5 * time.Second, 30 * time.Second} {
+			t.Run(fmt.Sprint(reason, " ", length), func(t *testing.T) {
+				tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+					prevent(n)
+					time.Sleep(10 * time.Second)
+					cut := n.inject(switchFault, active)
+					n.watch(length)
+					n.wantHistory("1 outage", "is down", reason)
+					n.repair(cut)
+					n.watch(15 * time.Second)
+					n.wantHistory("1 outage", "was down for", "did not hear it", reason, "!perhaps")
+				})
+			})
+		}
+	}
+}
+
+func TestBlockedGossipDuringFreeze(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		open := n.blockGossip(active)
+		for _, wait := range []time.Duration{4 * time.Second, 30 * time.Second} {
+			time.Sleep(wait)
+			n.wantHeadline(n.Hosts[1], "unknown", "!DOWN")
+			wantWords(n.t, n.historyOn(n.Hosts[1]), "!1 outage", "!is down")
+		}
+		open()
+		time.Sleep(10 * time.Second)
+		n.wantHistory("!1 outage", "!was down")
+	})
+}
+
+// The outage is only the part of the silence in which the tests fail.
+func TestFaultWhileGossipIsBlocked(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		open := n.blockGossip(active)
+		time.Sleep(20 * time.Second)
+		refusal := n.inject(portRefuses, active)
+		time.Sleep(10 * time.Second)
+		n.wantHeadline(n.Hosts[1], "DOWN")
+		wantWords(n.t, n.historyOn(n.Hosts[1]), "is down", "may have served")
+		n.repair(refusal)
+		time.Sleep(20 * time.Second)
+		wantWords(n.t, n.historyOn(n.Hosts[1]), "was down for at least 10 s")
+		open()
+		time.Sleep(10 * time.Second)
+		n.wantHistory("1 outage", "Cause: the client-check of mysql-server fails at server-01: connection refused")
+	})
+}
+
+// The only standby cannot tell which of the two hosts was cut off.
+func TestCutBesideDrainedStandby(t *testing.T) {
+	for _, lost := range []int{0, 1} {
+		tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
+			n.inject(daemonStop, n.Hosts[2])
+			n.inject(hostDrain, n.Hosts[1])
+			time.Sleep(10 * time.Second)
+			cut := n.inject(switchFault, n.Hosts[lost])
+			time.Sleep(8 * time.Second)
+			n.repair(cut)
+			n.watch(15 * time.Second)
+			n.wantHistory("perhaps an outage", "!100 %")
+		})
+	}
+}
+
+// The tests of a standby that is cut off fail, too.
+func TestCutOfStandbyIsNoOutage(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		cut := n.inject(switchFault, n.Hosts[1])
+		n.watch(8 * time.Second)
+		n.repair(cut)
+		n.watch(15 * time.Second)
+		n.wantHistory("no outage", "100 %", "!unknown")
+	})
+}
