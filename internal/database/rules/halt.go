@@ -70,11 +70,15 @@ func (s *step) halted(ev TaskDone) {
 	s.Process.PositionRequests = nil // after an error, the other hosts repeat them
 	s.countHang(ev.Err)
 	if ev.Err != nil {
+		s.Wait.haltError = ev.Err.Error()
 		s.haltFailed(ev.Err)
 		return
 	}
 	s.applyHaltReport(ev.Report)
-	s.Wait.ServerFailed = false
+	if s.Wait.Why == s.Wait.haltError {
+		s.Wait.Why = ""
+	}
+	s.Wait.ServerFailed, s.Wait.haltError = false, ""
 	s.retryNow()
 	s.markIntactIfCaughtUp()
 	if s.Phase == TakingOver && !s.IsReplacing() && s.neverJoinedFor(s.Lease.Topology) {

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"errors"
 	"testing"
 
 	"murakumo/internal/database"
@@ -36,5 +37,21 @@ func TestHaltEndsWhyTheServerWasDown(t *testing.T) {
 				t.Errorf("down: %v, unready: %q, want %q", got.Down, got.Faults.Unready, c.want)
 			}
 		})
+	}
+}
+
+// The next call can take seconds, and operators would read the old error meanwhile.
+func TestHaltEndsErrorOfEarlierHalt(t *testing.T) {
+	n := newVolatileNode(t)
+	n.step(Polled{database.Status{History: n.Server.History, SystemID: "s", Volatile: true}})
+	for _, c := range []struct {
+		err  error
+		want string
+	}{{errors.New("nothing responds"), "nothing responds"}, {nil, ""}} {
+		n.step(HaltRequested{Request: 1, Token: 2, SystemID: "s"})
+		n.step(TaskDone{TaskID: n.Task.ID, Report: reportOf(3, 100), Err: c.err})
+		if got := n.Summary(Config{Self: addrOf(0)}).Why; got != c.want {
+			t.Errorf("after %v: %q, want %q", c.err, got, c.want)
+		}
 	}
 }

@@ -64,6 +64,8 @@ type Wait struct {
 	// ServerFailed reports that Why is an error of the local server. That error is the cause of
 	// other waits, so their explanations do not replace it.
 	ServerFailed bool
+	// haltError is the error of the latest halt that has failed. One that succeeds disproves it.
+	haltError string
 	// Missing are the hosts whose reports the latest takeover lacked. One of them is enough to go on.
 	Missing []netip.Addr
 	// Unheard: see [dbreport.Summary]. It counts only while hosts are missing.
