@@ -370,6 +370,9 @@ func (s *States) newFailure(standing availability.Standing, look Look) (since ti
 	if !standing.Vacant || !standing.Since.IsZero() || !s.latest[standing.Subject].isServed() {
 		return since, false
 	}
+	if !s.servedHere[standing.Name] && !look.ServedHere[standing.Name] { // the check of a standby ends no service
+		return since, false
+	}
 	for _, p := range look.Problems {
 		if _, isKnown := s.known[p.Key()]; p.Code == problem.CheckFails.Code && p.Alias == standing.Name && !isKnown {
 			return p.Since, true

@@ -86,6 +86,20 @@ func TestResolverBehindClientCheck(t *testing.T) {
 	}
 }
 
+// TestCheckOfStandbyDatesNoOutage: the active host can have been lost long before that check failed, or after it.
+func TestCheckOfStandbyDatesNoOutage(t *testing.T) {
+	web := availability.OfService("web")
+	var s States
+	s.Update(lookAt(1, availability.Standing{Subject: web, State: availability.Up}, 0))
+	failure := lookAt(30, availability.Standing{Subject: web, State: availability.Down, Vacant: true}, 0)
+	failure.Standings[0].Since = time.Time{}
+	failure.Problems = []problem.Problem{problem.CheckFails.With(problem.AliasDetail{Alias: "web", Since: time.Unix(25, 0)})}
+	s.Update(failure)
+	if got := s.Lasting()[0]; got.From.Unix() != 30 || got.Unnoticed != 0 {
+		t.Errorf("got %+v", got)
+	}
+}
+
 // TestLowerBoundOfOutage: clients were served after the last good check, so "at least" cannot count from there.
 func TestLowerBoundOfOutage(t *testing.T) {
 	web := availability.OfService("web")
@@ -94,7 +108,7 @@ func TestLowerBoundOfOutage(t *testing.T) {
 		var s States
 		s.Update(lookAt(1, up, 0))
 		takeover := lookAt(tookOver, up, 0)
-		takeover.Started = map[string]bool{"web": true}
+		takeover.Started, takeover.ServedHere = map[string]bool{"web": true}, map[string]bool{"web": true}
 		s.Update(takeover)
 		failure := lookAt(30, availability.Standing{Subject: web, State: availability.Down, Vacant: true}, 0)
 		failure.Standings[0].Since = time.Time{}
