@@ -65,6 +65,9 @@ func TestOutageWithoutBackend(t *testing.T) {
 	one, unfit, three := all[0], all[1], all[2]
 	unfit.loseBackend(t)
 	one.says(t, "server-02 would probably fail clients of web", "move", "web", "server-02", "--dry-run")
+	if status := one.mrkmctl(t, "status"); strings.Contains(status, "no standby") {
+		t.Errorf("server-03 is ready:\n%s", status)
+	}
 	one.loseBackend(t)
 	three.says(t, "is DOWN … mrkmctl move web server-03 … server-02 (not ready)", "status")
 	if answer := ask(t.Context(), l.bridge, net.JoinHostPort(vip, "9000")); answer != "" {

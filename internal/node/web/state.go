@@ -139,7 +139,7 @@ func stateOf(ctx context.Context, n Node) state {
 		card.standing = standingOf(a.Standing(availability.OfService(of.Name)))
 		if card.Down {
 			card.Problem = "no host serves it"
-		} else if of.Exposed {
+		} else if of.HasNoStandby() {
 			card.Problem = "no standby"
 		}
 		if next, found := of.Next(); found && of.HasDuty() && !of.OutOfTouch {

@@ -166,7 +166,7 @@ func serviceState(s doctor.Service, level doctor.Level) string {
 		return availability.Unknown.String()
 	case s.State == availability.Down, s.Vacant:
 		return availability.Down.String()
-	case s.Exposed:
+	case s.HasNoStandby():
 		return "no standby"
 	}
 	return stateAt(level)

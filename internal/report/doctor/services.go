@@ -156,8 +156,13 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	case s.Quorum.Holds() && s.Failover().Outcome == roster.NoQuorum:
 		x.blameVoters(s.Name)
 		return Service{Service: s, State: standing.State, Exposed: true}
-	case !lacksStandby(s, impacts), blocker != nil && blocker.Severity == problem.Quiet: // that passes in a moment
+	case !lacksStandby(s, impacts):
 		return Service{Service: s, State: standing.State}
+	case blocker != nil && blocker.Severity == problem.Quiet:
+		if !x.haveAllStandbysFailed(s, impacts) { // that passes in a moment
+			return Service{Service: s, State: standing.State}
+		}
+		blocker = nil
 	}
 	serving := addresses(s.Select(roster.Candidate.Serves))
 	f := cmp.Or(blocker, worstFault(impacts, func(e effect) bool { return e.host != serving[0] }))
@@ -175,6 +180,19 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	}
 	return Service{Service: s, State: standing.State, Exposed: true}
 }
+
+// haveAllStandbysFailed reports whether the check of each other living host has failed for longer than during a move.
+func (x *search) haveAllStandbysFailed(s roster.Service, impacts []impact) bool {
+	standbys := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && !c.HasDuty() })
+	return len(standbys) > 0 && !slices.ContainsFunc(standbys, func(c roster.Candidate) bool {
+		return !slices.ContainsFunc(impacts, func(i impact) bool {
+			return i.Code == problem.CheckFails.Code && i.effect.host == c.Address && x.Now.Sub(i.Since) > shortPause
+		})
+	})
+}
+
+// HasNoStandby reports whether it is exposed, and not only because a failover would choose the wrong host.
+func (s Service) HasNoStandby() bool { return s.Exposed && !skipsReadyStandby(s.Service) }
 
 // skipsReadyStandby reports whether a failover would choose a host that only reports doubt, although another one is ready.
 func skipsReadyStandby(s roster.Service) bool {
