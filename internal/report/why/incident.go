@@ -109,6 +109,9 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 			in.Title, in.kind, in.node = fmt.Sprintf("%s on %s: %s", s.alias, e.Name, e.Text), fmt.Sprint(e.Entry.Event, e.Entry.Cause.Code, e.Node), e.Node
 			all = append(all, in)
 		}
+		if in := near(e.Time, calm); in != nil && in.Out == 0 && s.hadClientsWhileFailing(e) {
+			s.addLateRemoval(in, e)
+		}
 	}
 	sortIncidents(all)
 	s.addEvents(all)
@@ -243,9 +246,9 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 	}
 }
 
-// endedBefore reports whether the failed host served again before a trouble was first noticed there. So that trouble is no cause.
+// endedBefore reports whether a host had ended the outage before a trouble was first noticed there. So that trouble is no cause.
 func (o *outage) endedBefore(p *trouble) bool {
-	return o.next != nil && p.from.After(o.to) && o.next.node == o.reasons[0].Node && slices.Equal(p.hosts, []netip.Addr{o.next.node})
+	return o.next != nil && p.from.After(o.to) && slices.Equal(p.hosts, []netip.Addr{o.next.node})
 }
 
 // hasReason reports whether the incident has a reason with a code.

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -15,7 +16,7 @@ import (
 
 // addFailedTests notes that a host served nobody while it was cut off, and all of two or more testers failed.
 func (s *story) addFailedTests(t *tenure) {
-	for _, cut := range slices.Concat(s.cuts(t.node, t.span), s.lastingCut(t)) {
+	for _, cut := range s.cuts(t.node, t.span) {
 		if hasEnded := t.to.Before(cut.from.Add(unnoticed)); hasEnded || t.explains(cut) {
 			continue
 		}
@@ -41,19 +42,28 @@ func (s *story) whyTestsFailed(t *tenure, cut *miss, failed span) Reason {
 	return Reason{Code: Unserved, Node: t.node, Detail: p.Words(s.name(t.node), "").Text(), problem: string(p.Code)}
 }
 
-// lastingCut returns the present silence of a host, if only its testers have recorded that: gossip takes some seconds more.
-func (s *story) lastingCut(t *tenure) []*miss {
-	if !s.lastsUnanswered(t) {
-		return nil
+// addLastingSilence notes that a host is silent now, if only a standby that may not take over has recorded
+// that. Gossip takes some seconds more. A host that hears none of several others is probably cut off itself.
+func (s *story) addLastingSilence(t *tenure) {
+	if isIsolated := len(s.runs) == 1 && len(s.nodes) > 2; isIsolated || !s.lastsUnanswered(t) {
+		return
 	}
 	recent := span{latest(t.from, s.now.Add(-calm)), forever}
 	for _, ended := range s.silencesOf(t.node, recent) {
 		recent.from = latest(recent.from, ended.to)
 	}
-	if tests := s.testsOfSilent(t.node, recent); len(tests) > 0 {
-		return []*miss{{span: span{tests[0].began(), forever}, by: tests[0].Node, node: t.node}}
+	for _, l := range t.lapses {
+		recent.from = latest(recent.from, l.to)
 	}
-	return nil
+	waits := selected(during(s.timeline.events[s.alias], recent), func(e *Event) bool { return e.Entry.Cause.Is(cause.Hindered) })
+	if waits == nil {
+		return
+	}
+	since := latest(recent.from, waits[0].Time.Add(-unnoticed))
+	if tests := s.testsOfSilent(t.node, recent); tests != nil {
+		since = tests[0].began()
+	}
+	t.lapses = append(t.lapses, &lapse{span{since, forever}, Reason{Code: Silence, Node: t.node}})
 }
 
 // testsOfSilent returns what testers have recorded of a silent host in a span, in the order of the tests.

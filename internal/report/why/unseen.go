@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 )
 
@@ -156,6 +158,34 @@ func (t *timeline) addDoubts(in *Incident, stories []*story) {
 	}
 }
 
+// hadClientsWhileFailing reports whether an event is the failed check of a host to which DNS led the clients of a name until then.
+func (s *story) hadClientsWhileFailing(e *Event) bool {
+	if !s.dutiless || !e.is(journal.Unhealthy) || e.Time.Sub(e.began()) < moment {
+		return false
+	}
+	c, _ := s.service.Candidate(e.Node)
+	wasBetter := func(o roster.Candidate) bool { return o.Priority < catalog.Backup && s.servedAt(o.Address, e.began()) }
+	wasSpare := c.Priority == catalog.Backup && slices.ContainsFunc(s.service.Candidates, wasBetter)
+	drain, _ := s.commandOn(e.Node, e.Time, cause.DrainOrder)
+	return drain == nil && !wasSpare && s.servedAt(e.Node, e.began())
+}
+
+// addLateRemoval notes in an incident that such a host left DNS only when its check had failed often enough.
+func (s *story) addLateRemoval(in *Incident, e *Event) {
+	in.Unsure = true
+	if len(in.Again) < maxReasons {
+		in.Again = append(in.Again, fmt.Sprintf("DNS had the address of %s for %s after its last good check. Clients that were led there may not have been served",
+			e.Name, exactly(e.Time.Sub(e.began()))))
+	}
+}
+
+// servedAt reports whether a host served the alias at a time, by its own records.
+func (s *story) servedAt(host netip.Addr, at time.Time) bool {
+	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+		return t.node == host && slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.has(at) })
+	})
+}
+
 // addHiddenNames notes that the DNS server of a host that was cut off lacked the services of the others.
 func (t *timeline) addHiddenNames(in *Incident, host netip.Addr, stories []*story) {
 	if !slices.ContainsFunc(t.records[availability.OfResolver(host)], func(r *record) bool { return !r.withdrawn && r.touches(in.span) }) {
@@ -197,10 +227,7 @@ func (s *story) hiddenAt(lost map[netip.Addr]time.Time, when span) (at time.Time
 // ledClientsTo reports whether a host served the alias when it became absent, and no other one took
 // its clients. A name keeps the address of a silent host for a while.
 func (s *story) ledClientsTo(host netip.Addr, absent span) bool {
-	serves := func(t *tenure) bool {
-		return t.node == host && slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.has(absent.from) })
-	}
-	if !slices.ContainsFunc(s.tenures, serves) {
+	if !s.servedAt(host, absent.from) {
 		return false
 	}
 	if hasOthers := s.hasOtherHost(host, absent); !s.dutiless || !hasOthers {

@@ -210,3 +210,19 @@ func TestRecoveryThatNobodySaw(t *testing.T) {
 		wantWords(n.t, historyOn(n.t, n.Hosts[1], sim.Service, n.begin).Text(), "was down for at least 8.", "!is down")
 	})
 }
+
+// The host that has ended an outage gets a fault of its own. Its next look for problems comes within 5 s.
+func TestLaterFaultOfNextHostIsNoCause(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		freeze := n.inject(serviceFreeze, active)
+		n.inject(daemonStop, active)
+		time.Sleep(6 * time.Second)
+		n.repair(freeze)
+		time.Sleep(3 * time.Second)
+		cut := n.inject(cableLoss, n.Hosts[1])
+		time.Sleep(15 * time.Second)
+		n.repair(cut)
+		time.Sleep(15 * time.Second)
+		n.wantHistory("2 outages", "!afterwards")
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"murakumo/internal/testkit/sim"
@@ -104,5 +105,17 @@ func TestCutOfStandbyIsNoOutage(t *testing.T) {
 		n.repair(cut)
 		n.watch(15 * time.Second)
 		n.wantHistory("no outage", "100 %", "!unknown")
+	})
+}
+
+// Nobody tests, and gossip has not found the host dead yet.
+func TestLossDuringFreezeWithoutClientCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, false, 1)
+		defer n.Stop()
+		n.inject(serviceFreeze, n.Hosts[1])
+		n.inject(powerLoss, n.Hosts[0])
+		n.watch(5 * time.Second)
+		n.wantHistory("is down", "server-01 was silent", "frozen")
 	})
 }
