@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"murakumo/internal/config"
@@ -45,7 +46,8 @@ func (c *Core) isSilentActive(alias string, host netip.Addr, since time.Time) bo
 	}
 	s := roster.ServiceOf(c.View(), alias, nil)
 	active, _ := s.Candidate(host)
-	return s.IsLastActive(active) && !active.IsGone()
+	takesOver := func(other roster.Candidate) bool { return other.Address != host && other.HasDuty() }
+	return s.IsLastActive(active) && !active.IsGone() && !slices.ContainsFunc(s.Candidates, takesOver)
 }
 
 // mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.

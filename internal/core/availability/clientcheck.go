@@ -10,9 +10,9 @@ import (
 
 // This file judges the results of a client check: all testers fail, some, or the only one.
 
-// confirmingFailures is how many tests in a row have to fail on one host until any failure counts.
+// ConfirmingFailures is how many tests in a row have to fail on one host until any failure counts.
 // A single one can be a lost packet, or the last moment of a move.
-const confirmingFailures = 2
+const ConfirmingFailures = 2
 
 // Test is the latest result of a client check on one host.
 type Test struct {
@@ -36,7 +36,7 @@ func (t Test) counts() bool      { return t.Refusal == "" && t.Proven }
 func (t Test) isUnproven() bool  { return t.Refusal == "" && !t.Proven }
 func (t Test) fails() bool       { return t.Failures > 0 }
 func (t Test) succeeds() bool    { return !t.fails() }
-func (t Test) isConfirmed() bool { return t.Failures >= confirmingFailures }
+func (t Test) isConfirmed() bool { return t.Failures >= ConfirmingFailures }
 
 // ClientCheck has the tests of a service at its virtual IP.
 type ClientCheck struct {

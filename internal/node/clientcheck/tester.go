@@ -59,7 +59,7 @@ type series struct {
 	succeedingSince time.Time
 	// glitches include those at earlier active hosts.
 	glitches availability.Glitches
-	unpolled unpolled
+	silence  silence
 }
 
 // seriesID differs if earlier results say nothing about the present.
@@ -84,6 +84,7 @@ func (t *Tester) Apply(cfg *config.Config) {
 	t.checks = checksOf(cfg)
 	for alias, s := range t.series {
 		if t.checks[alias].fingerprint != s.id.fingerprint {
+			t.endSilence(alias, s)
 			delete(t.series, alias)
 			delete(t.witness.unrefuted, alias)
 		}
@@ -101,11 +102,12 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 			continue
 		}
 		s, id := t.series[alias], seriesID{from, q.Series, c.fingerprint}
+		t.endSilence(alias, s)
 		if s == nil || s.id != id || now.Sub(s.polled) > forgetAfter {
 			s = s.next(id)
 			t.series[alias] = s
 		}
-		s.polled, s.unpolled = now, unpolled{due: now.Add(pollsMissed)}
+		s.polled, s.silence.due = now, now.Add(pollsMissed)
 		if p.Begin && now.Sub(s.wanted) >= minGap {
 			s.wanted, s.isDue = now, true
 		}
@@ -121,12 +123,12 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 func (t *Tester) Run(ctx context.Context) error {
 	var testing sync.WaitGroup
 	defer testing.Wait()
-	var expiry, unpolledDue <-chan time.Time
+	var expiry, silenceDue <-chan time.Time
 	for {
 		select {
 		case <-t.polled:
 		case <-expiry:
-		case <-unpolledDue:
+		case <-silenceDue:
 		case <-ctx.Done():
 			return nil
 		}
@@ -138,9 +140,9 @@ func (t *Tester) Run(ctx context.Context) error {
 				testing.Go(func() { t.test(ctx, c, s, delay) })
 			}
 		}
-		unpolledDue = nil
-		if next := t.testUnpolled(ctx, &testing, time.Now()); !next.IsZero() {
-			unpolledDue = time.After(time.Until(next))
+		silenceDue = nil
+		if next := t.testSilentHosts(ctx, &testing, time.Now()); !next.IsZero() {
+			silenceDue = time.After(time.Until(next))
 		}
 		if expiry = nil; t.witness.expire(time.Now()) {
 			expiry = time.After(testInterval)

@@ -76,8 +76,8 @@ const (
 	// status, that is over. Error has what the test of this node found.
 	Tested Event = "tested"
 
-	// Peer is active for Alias, and silent. The client check of this node has failed with Error for Unnoticed
-	// seconds, or has passed. That holds until the next such entry, or the end of the silence.
+	// Peer is active for Alias, and silent. For Unnoticed seconds, the client check of this node has had the result
+	// Status: up, down with Error, or unknown because it no longer tests. A result ends with its daemon at the latest.
 	TestedSilent Event = "tested-silent"
 
 	// Found is the reason if Peer was active already when this node met it.

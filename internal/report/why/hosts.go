@@ -274,7 +274,7 @@ func (t *timeline) crashes() (all []*Incident) {
 
 // absences returns when hosts missed each other, unless a daemon had ended or a trouble explains it.
 func (t *timeline) absences(troubles []*trouble, stories []*story) (all []*Incident) {
-	misses := selected(slices.Concat(t.misses, t.shortCuts(), shortLoneSilences(stories)), func(m *miss) bool { return !t.isExplained(m, troubles) })
+	misses := selected(slices.Concat(t.misses, t.shortCuts(), shortDisputedSilences(stories)), func(m *miss) bool { return !t.isExplained(m, troubles) })
 	slices.SortStableFunc(misses, func(a, b *miss) int { return a.from.Compare(b.from) })
 	for len(misses) > 0 {
 		n := 1
@@ -340,9 +340,16 @@ func (t *timeline) hostIncidents(troubles []*trouble, stories []*story, known []
 			continue
 		}
 		t.addDoubts(in, stories)
-		in.Events = shown(selected(during(t.events[""], in.widened(calm)), func(e *Event) bool {
+		events := selected(during(t.events[""], in.widened(calm)), func(e *Event) bool {
 			return !in.node.IsValid() || e.Node == in.node || e.Entry.Peer == in.node
-		}))
+		})
+		if len(stories) == 1 { // the results do not name their service
+			for _, host := range in.absent {
+				events = append(events, stories[0].testsOfSilent(host, in.span)...)
+			}
+			sortEvents(events)
+		}
+		in.Events = shown(events)
 		all = append(all, in)
 	}
 	return all

@@ -109,8 +109,8 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 			in.Title, in.kind, in.node = fmt.Sprintf("%s on %s: %s", s.alias, e.Name, e.Text), fmt.Sprint(e.Entry.Event, e.Entry.Cause.Code, e.Node), e.Node
 			all = append(all, in)
 		}
-		if in := near(e.Time, calm); in != nil && in.Out == 0 && s.hadClientsWhileFailing(e) {
-			s.addLateRemoval(in, e)
+		if s.hadClientsWhileFailing(e) {
+			s.addLateRemoval(near(e.Time, calm), e)
 		}
 	}
 	sortIncidents(all)
@@ -164,9 +164,7 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	if listeners != nil {
 		s.mentionChange(in, listeners[0])
 	}
-	for _, part := range o.unseen {
-		in.Again = append(in.Again, s.unseenText(part))
-	}
+	in.Again = append(in.Again, s.unseenTexts(o)...)
 	if e := s.secondError(o); e != nil {
 		in.Again = append(in.Again, fmt.Sprintf("At %s, the health check on %s found: %s", s.clock(e.Time), e.Name, withoutStop(e.Entry.Error)))
 	}

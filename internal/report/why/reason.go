@@ -138,7 +138,7 @@ var words = map[Code]struct {
 	Diverted:       {"the cloud no longer delivered the address to {node}", "It can recur until you know who moved it. The audit log of the cloud may say it", true},
 	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down", true},
 	Unheard:        {"the daemon on {node} ran on, but {other} did not hear it", "It can recur until you know why {other} did not hear {node}. " + testPaths, true},
-	Stalled:        {"the daemon on {node} stood still", "It can recur until you know what held it up, such as swapping or a paused machine. Its service may have gone on meanwhile", true},
+	Stalled:        {"the daemon on {node} stood still", "It can recur until you know what held it up, such as swapping or a paused machine. If only the daemon stood still, its service may have gone on at first", true},
 	Crashed:        {"the daemon on {node} " + ended, "It can recur until you know what ended {node}. " + lookAtEnd, true},
 	PowerLost:      {"{hosts} lost their power, or their daemons hung or were killed", "It can recur until you know what ended them. The last messages of each: journalctl -b -1 -e", true},
 	Stopped:        {"the daemon on {node} was stopped", "", false},
@@ -317,8 +317,17 @@ func (r Reason) isLike(o Reason) bool {
 	if r.problem != o.problem || r.manner != o.manner && r.Detail != o.Detail { // the same text is one reason, also from a release without manners
 		return false
 	}
+	if r.Code == waitOrder && r.order() != o.order() {
+		return false
+	}
 	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed
 	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && r.From == o.From && (!detailCounts || r.Detail == o.Detail)
+}
+
+// order returns which kind of order a host has waited for, such as "drained".
+func (r Reason) order() string {
+	kind, _, _ := strings.Cut(r.Detail, " ")
+	return kind
 }
 
 // checkSettings are the settings of an alias on which the result of its health check depends.

@@ -70,7 +70,7 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 			part.to = s.addressKeptUntil(part)
 		}
 		parts := []span{part}
-		for _, passed := range s.passedTests(r.Node, silent) {
+		for _, passed := range s.timesOfResults(r.Node, silent, results.anyPasses) {
 			if passed.touches(part) {
 				parts[0] = parts[0].join(passed)
 			} else {
@@ -170,8 +170,11 @@ func (s *story) hadClientsWhileFailing(e *Event) bool {
 	return drain == nil && !wasSpare && s.servedAt(e.Node, e.began())
 }
 
-// addLateRemoval notes in an incident that such a host left DNS only when its check had failed often enough.
+// addLateRemoval notes in an incident without an outage that such a host left DNS only when its check had failed often enough.
 func (s *story) addLateRemoval(in *Incident, e *Event) {
+	if in == nil || in.Out > 0 {
+		return
+	}
 	in.Unsure = true
 	if len(in.Again) < maxReasons {
 		in.Again = append(in.Again, fmt.Sprintf("DNS had the address of %s for %s after its last good check. Clients that were led there may not have been served",
@@ -260,13 +263,24 @@ func (o *outage) certain(now time.Time) time.Duration {
 	return length
 }
 
-// unseenText says why a part of an outage does not count.
-func (s *story) unseenText(part *lapse) string {
+// unseenTexts returns why parts of an outage do not count: one sentence for the parts of each reason.
+func (s *story) unseenTexts(o *outage) (all []string) {
+	var sum time.Duration
+	for i, part := range o.unseen {
+		sum += part.length(s.now)
+		if i+1 == len(o.unseen) || !o.unseen[i+1].why.isLike(part.why) {
+			all, sum = append(all, s.unseenText(part.why, sum)), 0
+		}
+	}
+	return all
+}
+
+func (s *story) unseenText(why Reason, length time.Duration) string {
 	text := "For %s of this time, %s still had the virtual IP, and may have served clients"
-	if part.why.Code == Unheard {
+	if why.Code == Unheard {
 		text = "For %s of this time, %s still reached other hosts, and may have served clients"
 	} else if s.dutiless {
 		text = "For %s of this time, DNS still had the address of %s, which may have served clients"
 	}
-	return fmt.Sprintf(text, exactly(part.length(s.now)), s.name(part.why.Node))
+	return fmt.Sprintf(text, exactly(length), s.name(why.Node))
 }

@@ -59,10 +59,7 @@ func (t *timeline) sentence(event *Event) string {
 	case journal.HookEnded:
 		return hookText(e)
 	case journal.TestedSilent:
-		if e.Error == "" {
-			return "does not hear " + t.name(e.Peer) + ", and the client-check passes"
-		}
-		return with("does not hear "+t.name(e.Peer)+", and the client-check fails", e.Error)
+		return t.silentTestText(event)
 	case journal.Stalled:
 		return "the daemon stood still for " + exactly(seconds(e.Seconds))
 	case journal.Attention, journal.Copying, journal.Unpublished:

@@ -53,11 +53,11 @@ func TestBlockedGossipDuringFreeze(t *testing.T) {
 		for _, wait := range []time.Duration{4 * time.Second, 30 * time.Second} {
 			time.Sleep(wait)
 			n.wantHeadline(n.Hosts[1], "unknown", "!DOWN")
-			wantWords(n.t, n.historyOn(n.Hosts[1]), "!1 outage", "!is down")
+			wantWords(n.t, n.historyOn(n.Hosts[1]), "perhaps an outage", "client-check passes")
 		}
 		open()
 		time.Sleep(10 * time.Second)
-		n.wantHistory("!1 outage", "!was down")
+		n.wantHistory("perhaps an outage", "client-check passes")
 	})
 }
 
@@ -82,16 +82,18 @@ func TestFaultWhileGossipIsBlocked(t *testing.T) {
 
 // The only standby cannot tell which of the two hosts was cut off.
 func TestCutBesideDrainedStandby(t *testing.T) {
-	for _, lost := range []int{0, 1} {
-		tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
-			n.inject(daemonStop, n.Hosts[2])
-			n.inject(hostDrain, n.Hosts[1])
-			time.Sleep(10 * time.Second)
-			cut := n.inject(switchFault, n.Hosts[lost])
-			time.Sleep(8 * time.Second)
-			n.repair(cut)
-			n.watch(15 * time.Second)
-			n.wantHistory("perhaps an outage", "!100 %")
+	for lost, name := range []string{"the active host", "the standby"} {
+		t.Run(name, func(t *testing.T) {
+			tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
+				n.inject(daemonStop, n.Hosts[2])
+				n.inject(hostDrain, n.Hosts[1])
+				time.Sleep(10 * time.Second)
+				cut := n.inject(switchFault, n.Hosts[lost])
+				time.Sleep(8 * time.Second)
+				n.repair(cut)
+				n.watch(15 * time.Second)
+				n.wantHistory("perhaps an outage", "client-check fails", "!100 %")
+			})
 		})
 	}
 }
@@ -117,5 +119,79 @@ func TestLossDuringFreezeWithoutClientCheck(t *testing.T) {
 		n.inject(powerLoss, n.Hosts[0])
 		n.watch(5 * time.Second)
 		n.wantHistory("is down", "server-01 was silent", "frozen")
+	})
+}
+
+// The port of a switch flaps. The first cut does not stand for the second one.
+func TestTwoCutsWithoutTakeover(t *testing.T) {
+	for _, pause := range []time.Duration{time.Second, 20 * time.Second} {
+		tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+			n.inject(serviceFreeze, n.Hosts[1])
+			for _, length := range []time.Duration{6 * time.Second, time.Minute} {
+				cut := n.inject(switchFault, active)
+				time.Sleep(length)
+				n.repair(cut)
+				time.Sleep(pause)
+			}
+			time.Sleep(15 * time.Second)
+			if past := n.judgeHistory(); past.Uptimes[0].Down < 64 {
+				n.t.Errorf("with a pause of %v, the client has failed for 66 s", pause)
+			}
+		})
+	}
+}
+
+// A result counts only while its tester goes on.
+func TestTesterOfSilentHostDropsOut(t *testing.T) {
+	for name, dropOut := range map[string]func(*night, *sim.Host){
+		"restart": func(n *night, h *sim.Host) { n.repair(n.inject(daemonRestart, h)) },
+		"reload": func(n *night, h *sim.Host) {
+			h.SetClientCheck("")
+			if err := h.Reload(); err != nil {
+				n.t.Fatal(err)
+			}
+		},
+	} {
+		t.Run(name+" after a success", func(t *testing.T) {
+			tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+				n.inject(serviceFreeze, n.Hosts[1])
+				n.blockGossip(active)
+				time.Sleep(20 * time.Second)
+				dropOut(n, n.Hosts[2])
+				n.inject(powerLoss, active)
+				time.Sleep(35 * time.Second)
+				wantWords(n.t, n.historyOn(n.Hosts[1]), "1 outage, at least 3", "is down")
+			})
+		})
+		t.Run(name+" after a failure", func(t *testing.T) {
+			tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+				n.inject(serviceFreeze, n.Hosts[1])
+				open := n.blockGossip(active)
+				refusal := n.inject(portRefuses, active)
+				time.Sleep(25 * time.Second)
+				dropOut(n, n.Hosts[1])
+				dropOut(n, n.Hosts[2])
+				n.repair(refusal)
+				time.Sleep(time.Minute)
+				open()
+				time.Sleep(20 * time.Second)
+				n.wantHistory("1 outage")
+			})
+		})
+	}
+}
+
+// Two outages are one incident, which has the order of each.
+func TestCutsUnderDifferentOrders(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		for _, order := range []string{"frozen", "drained"} {
+			obstacles[order](n)
+			cut := n.inject(switchFault, active)
+			time.Sleep(7 * time.Second)
+			n.repair(cut)
+			time.Sleep(10 * time.Second)
+			n.repair(n.lasting()[0])
+		}
+		n.wantHistory("2 times", "it was frozen", "it was drained")
 	})
 }
