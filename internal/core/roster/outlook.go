@@ -20,6 +20,8 @@ type Outlook struct {
 	WritesWait bool
 	// Uncounted reports that another host serves now, and is only not counted on: see [Service.Needs].
 	Uncounted bool
+	// ActiveStays reports that the active host is not among the lost ones. It may serve nobody, but their loss moves nothing.
+	ActiveStays bool
 }
 
 // Outcome is whether a service keeps an active host, and why not.
@@ -68,7 +70,7 @@ func (o Outlook) Next() (Candidate, bool) {
 func (s Service) Without(lost ...netip.Addr) Outlook {
 	isLeft := func(c Candidate) bool { return !slices.Contains(lost, c.Address) }
 	rest := s.Select(isLeft)
-	o := Outlook{Successors: s.successors(rest)}
+	o := Outlook{Successors: s.successors(rest), ActiveStays: slices.ContainsFunc(rest, Candidate.HasDuty)}
 	hasActive := slices.ContainsFunc(rest, func(c Candidate) bool { return c.HasDuty() && c.Healthy && !c.ServesNobody })
 	// Without a successor, more voters would not help.
 	needsQuorum := hasActive || len(o.Successors) > 0 || !s.Quorum.Holds()

@@ -68,6 +68,10 @@ func MissingVoters(all []Voter) string {
 // Text returns what becomes of a service, as the end of a sentence that begins with its name.
 func (o Outlook) Text() string {
 	next, _ := o.Next()
+	turn := "would fail over to " + next.Label()
+	if o.ActiveStays {
+		turn = "would have " + next.Label() + " as its next standby"
+	}
 	switch {
 	case o.Outcome == NoQuorum && len(o.Missing) > 0:
 		return "would have no quorum (" + MissingVoters(o.Missing) + ")"
@@ -81,13 +85,13 @@ func (o Outlook) Text() string {
 		return "would have no host with all transactions"
 	case o.Outcome == Attempt:
 		if next.KeepsTurn || len(o.Successors) > 1 { // it need not be the only one
-			return "would fail over to " + next.Label() + ", which is not ready"
+			return turn + ", which is not ready"
 		}
 		return "would have only " + next.Label() + ", which is not ready"
 	case o.WritesWait:
 		return "would accept no writes (strict: too few replicas)"
 	case o.Outcome == Takeover:
-		return "would fail over to " + next.Label()
+		return turn
 	case o.Outcome == Follows:
 		return "would follow the next primary, if the other tool chooses one"
 	}
