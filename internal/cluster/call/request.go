@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Request is one kind of request between hosts. It carries Args, and its handler returns a Reply.
@@ -130,6 +131,15 @@ func (r Request[Args, Reply]) Ask(ctx context.Context, p *Peers, to netip.Addr, 
 // AskOnce sends an unguarded request to another host, and does not repeat it. So a late reply was not lost.
 func (r Request[Args, Reply]) AskOnce(ctx context.Context, p *Peers, to netip.Addr, args Args) (Reply, error) {
 	return r.decode(p.do(ctx, to, r.message(args).encode(), nil))
+}
+
+// AskUntil sends an unguarded request to another host, and repeats it only until a time, after which it is
+// out of date. It waits for the reply until ctx is done: a slow link delays that, and does not lose it.
+func (r Request[Args, Reply]) AskUntil(ctx context.Context, p *Peers, to netip.Addr, args Args, outdated time.Time) (Reply, error) {
+	again := time.NewTicker(repeatAfter)
+	defer again.Stop()
+	defer time.AfterFunc(time.Until(outdated), again.Stop).Stop()
+	return r.decode(p.do(ctx, to, r.message(args).encode(), again.C))
 }
 
 // AskAll sends the request to several hosts at once. It returns the replies by host, when all have

@@ -22,8 +22,10 @@ const (
 	// testInterval is the time between two tests. One poll begins a test, and the next one gets its result.
 	testInterval = time.Second
 	pollInterval = testInterval / 2
-	// pollTimeout is how long the replies to one round of polls may take.
+	// pollTimeout is how long a poll is repeated, and holds up the next one.
 	pollTimeout = testInterval - pollInterval/4
+	// lateReplies is how long a reply may take, as behind a saturated link.
+	lateReplies = 10 * testInterval
 	// promptReplies is how long the results of testers wait for the reply of a slow or silent one.
 	promptReplies = pollInterval / 4
 )

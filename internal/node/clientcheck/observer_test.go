@@ -66,7 +66,7 @@ func (h *activeHost) pass(d time.Duration, replies ...result) {
 		time.Sleep(pollInterval)
 		for i, r := range replies {
 			r.Check = h.check.fingerprint
-			h.watches["web"].note(netip.AddrFrom4([4]byte{192, 0, 2, byte(2 + i)}), r, time.Now())
+			h.watches["web"].note(netip.AddrFrom4([4]byte{192, 0, 2, byte(2 + i)}), reply{r, time.Now(), time.Now()})
 		}
 		h.judge()
 	}

@@ -9,11 +9,11 @@ import (
 
 // This file sends the polls of an [Observer], and takes their replies.
 
-// polls tracks the requests to testers from round to round. Each tester gets one request at a time.
+// polls tracks the requests to testers from round to round. A tester gets the next one when it has replied, or is late.
 type polls struct {
 	running sync.WaitGroup
-	busy    sync.Map // the addresses of testers with a request in flight
-	silent  sync.Map // the addresses of testers whose last request has timed out
+	busy    sync.Map // the addresses of testers whose reply is not due yet
+	silent  sync.Map // the addresses of testers whose last reply has not come in time
 }
 
 // pollAll polls all testers at once. It does not wait for a silent one, which would delay the
@@ -31,12 +31,7 @@ func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]
 		// A silent tester skips rounds, perhaps all that begin a test.
 		request := poll{Aliases: questions, Begin: begin || wasSilent}
 		all.running.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-			defer cancel()
-			for _, part := range request.split() {
-				o.poll(ctx, tester, part)
-			}
-			if ctx.Err() != nil {
+			if inTime := o.pollTester(ctx, &all.running, tester, request); !inTime {
 				all.silent.Store(tester, true)
 			}
 			all.busy.Delete(tester)
@@ -61,24 +56,54 @@ func (o *Observer) awaitReplies(ended <-chan struct{}, count int) {
 	}
 }
 
-// poll sends one request to a tester, and notes its reply.
-func (o *Observer) poll(ctx context.Context, tester netip.Addr, p poll) {
-	var results map[string]result
-	var err error
-	if o.Peers.ServesRequests(tester) {
-		results, err = pollRequest.Ask(ctx, o.Peers, tester, p)
+// pollTester sends the parts of a poll one after the other, and reports whether their replies have come
+// within pollTimeout. Later ones count, too: the link that delays them delays the clients as well.
+func (o *Observer) pollTester(ctx context.Context, running *sync.WaitGroup, tester netip.Addr, p poll) (inTime bool) {
+	due := time.Now().Add(pollTimeout)
+	prompt, cancel := context.WithDeadline(ctx, due)
+	defer cancel()
+	for _, part := range p.split() {
+		replied := make(chan struct{})
+		running.Go(func() {
+			defer close(replied)
+			o.poll(ctx, tester, part, due)
+		})
+		select {
+		case <-replied:
+		case <-prompt.Done():
+			o.inWatches(part, func(_ string, w *watch) { w.refused[tester] = due })
+		}
 	}
+	return prompt.Err() == nil
+}
+
+// poll sends one request to a tester, and notes its reply.
+func (o *Observer) poll(ctx context.Context, tester netip.Addr, p poll, due time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, lateReplies)
+	defer cancel()
+	var results map[string]result
+	if o.Peers.ServesRequests(tester) {
+		var err error
+		if results, err = pollRequest.AskUntil(ctx, o.Peers, tester, p, due); err != nil {
+			return
+		}
+	}
+	o.inWatches(p, func(alias string, w *watch) {
+		r := reply{result: results[alias], at: time.Now(), due: due}
+		if results == nil {
+			r.Refusal = "the standby has an earlier release"
+		}
+		w.note(tester, r)
+	})
+}
+
+// inWatches changes the watches of a poll, except those that have ended meanwhile.
+func (o *Observer) inWatches(p poll, change func(alias string, w *watch)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for alias, q := range p.Aliases {
-		switch w, now := o.watches[alias], time.Now(); {
-		case w == nil || w.series != q.Series: // the watch has ended meanwhile
-		case err != nil:
-			w.refused[tester] = now
-		case results == nil:
-			w.note(tester, result{Refusal: "the standby has an earlier release"}, now)
-		default:
-			w.note(tester, results[alias], now)
+		if w := o.watches[alias]; w != nil && w.series == q.Series {
+			change(alias, w)
 		}
 	}
 }

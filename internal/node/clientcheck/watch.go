@@ -46,10 +46,10 @@ type watch struct {
 	insideKnown time.Time
 }
 
-// reply is a result with the time at which it arrived.
+// reply is a result with the times at which it arrived, and at which it was due.
 type reply struct {
 	result
-	at time.Time
+	at, due time.Time
 }
 
 // inside is what the active host itself knows of the port that is tested.
@@ -81,15 +81,18 @@ func (w *watch) continueFrom(before *watch) {
 	w.neverFailed = before.expected == working && len(before.replies) > 0 && before.failingTesters() == 0 && !hadFault
 }
 
-// note takes the reply of a tester.
-func (w *watch) note(tester netip.Addr, r result, now time.Time) {
+// note takes the reply of a tester, unless that to a later poll has overtaken it.
+func (w *watch) note(tester netip.Addr, r reply) {
+	if r.due.Before(w.replies[tester].due) {
+		return
+	}
 	if r.Refusal != "" {
-		w.refused[tester] = now
-	} else {
+		w.refused[tester] = r.at
+	} else if !r.at.After(r.due) {
 		delete(w.refused, tester)
 	}
-	if hasResult := r != (result{}); hasResult {
-		w.replies[tester], w.replied = reply{r, now}, now
+	if hasResult := r.result != (result{}); hasResult {
+		w.replies[tester], w.replied = r, r.at
 	}
 }
 

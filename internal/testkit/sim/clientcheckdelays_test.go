@@ -71,6 +71,30 @@ func TestOutageBehindSlowLink(t *testing.T) {
 	})
 }
 
+// TestLateRepliesOfTestersCount: each reply comes after the next poll, as behind the queue of a saturated link.
+func TestLateRepliesOfTestersCount(t *testing.T) {
+	for _, delay := range []time.Duration{750 * time.Millisecond, 2 * time.Second} {
+		oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+			active := c.Hosts[0]
+			wantTesters(t, c, 1, 2)
+			for queue := time.Duration(0); queue <= delay; queue += 250 * time.Millisecond { // no heartbeat is missed
+				c.Net.SetDelay(queue, queue)
+				time.Sleep(time.Second)
+			}
+			isUp, isDown := findsState(t, active, availability.Up), findsState(t, active, availability.Down)
+			c.Holds(5*time.Second, "up", isUp)
+			blockAt(c, active, sim.Stalled)
+			c.Within(5*time.Second+2*delay, "down", isDown)
+			c.Holds(10*time.Second, "down", isDown)
+			c.World.SetWays(nil)
+			c.Net.SetDelay(time.Millisecond, time.Millisecond)
+			c.Within(noticed, "up", isUp)
+			c.Holds(10*time.Second, "up, although earlier replies still arrive", isUp)
+			return active
+		})
+	}
+}
+
 // TestSlowHostIsNotSilent: its replies come too late, as behind a saturated link, and its heartbeats arrive.
 // No host takes over, and none knows what its clients get.
 func TestSlowHostIsNotSilent(t *testing.T) {
