@@ -39,9 +39,14 @@ func (c *Core) dutyProblems() []problem.Problem {
 	return availability.Weigh(c.duties.Problems(), c.observer.Reach)
 }
 
+// strayHeartbeats is how long heartbeats can come through a link that flaps, without a poll among them.
+const strayHeartbeats = 2 * time.Second
+
 // isSilentActive is a [clientcheck.IsSilentActive].
 func (c *Core) isSilentActive(alias string, host netip.Addr, since time.Time) bool {
-	if life := c.gossip.Life(host); life.Far || life.Last.After(since) {
+	life := c.gossip.Life(host)
+	isStray := life.Since.After(since) && life.Last.Sub(life.Since) < strayHeartbeats
+	if life.Far || life.Last.After(since) && !isStray {
 		return false
 	}
 	s := roster.ServiceOf(c.View(), alias, nil)

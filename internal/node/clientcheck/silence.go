@@ -18,7 +18,7 @@ import (
 // pollsMissed is how long after the last poll these tests begin.
 const pollsMissed = 3 * pollInterval
 
-// IsSilentActive reports whether no heartbeat of a host has come since a time, and no other host takes its alias.
+// IsSilentActive reports whether at most stray heartbeats of a host have come since a time, and no other host takes its alias.
 type IsSilentActive func(alias string, host netip.Addr, since time.Time) bool
 
 // silence has the tests that follow the last poll of a series.
@@ -72,6 +72,9 @@ func (t *Tester) testSilentHost(ctx context.Context, c clientCheck, s *series, b
 		return
 	}
 	isFirst := tests.latest.IsZero()
+	if hasStoodStill := !isFirst && time.Since(tests.latest) > c.timeout+forgetAfter; hasStoodStill {
+		err = check.ErrUnknown
+	}
 	tests.latest = began
 	switch {
 	case errors.Is(err, check.ErrUnknown):
@@ -80,7 +83,7 @@ func (t *Tester) testSilentHost(ctx context.Context, c clientCheck, s *series, b
 	case err == nil:
 		tests.failures, tests.passed = 0, time.Now()
 		since := tests.passed // a slow test may have passed only with its last packet
-		if isFirst && since.Sub(s.polled) < pollsMissed+pollInterval {
+		if isFirst {
 			since = s.polled
 		}
 		t.noteResult(alias, s, availability.Up, since, "")

@@ -281,11 +281,25 @@ func (t *timeline) absences(troubles []*trouble, stories []*story) (all []*Incid
 		for n < len(misses) && misses[n].from.Sub(misses[0].from) < calm {
 			n++
 		}
-		in := t.absence(misses[:n])
-		in.Unsure = slices.ContainsFunc(misses[:n], func(m *miss) bool { return m.heard && served(stories, "", m.node, m.from) })
-		all, misses = append(all, in), misses[n:]
+		for _, group := range byReturn(misses[:n]) {
+			in := t.absence(group)
+			in.Unsure = slices.ContainsFunc(group, func(m *miss) bool { return m.heard && served(stories, "", m.node, m.from) })
+			all = append(all, in)
+		}
+		misses = misses[n:]
 	}
 	return all
+}
+
+// byReturn divides misses into those of hosts that are back, and those of hosts that are still missed. No group is empty.
+func byReturn(misses []*miss) [][]*miss {
+	isMissed := map[netip.Addr]bool{}
+	for _, m := range misses {
+		isMissed[m.node] = isMissed[m.node] || m.lasts()
+	}
+	back := selected(misses, func(m *miss) bool { return !isMissed[m.node] })
+	away := selected(misses, func(m *miss) bool { return isMissed[m.node] })
+	return selected([][]*miss{back, away}, func(group []*miss) bool { return len(group) > 0 })
 }
 
 func (t *timeline) isExplained(m *miss, troubles []*trouble) bool {

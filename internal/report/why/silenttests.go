@@ -26,6 +26,27 @@ func (t *timeline) silentTestText(e *Event) string {
 	return ""
 }
 
+// silentTest is a success or a failure, with the time in which it was the result of its tester.
+type silentTest struct {
+	span
+	event *Event
+}
+
+// findSilentTests notes those among the events of one host. A result ends with the next one, or with its daemon.
+func (t *timeline) findSilentTests(events []*Event) {
+	inForce := map[string]*silentTest{}
+	for _, e := range selected(events, func(e *Event) bool { return e.is(journal.TestedSilent) }) {
+		alias, test := e.Entry.Alias, &silentTest{span{e.began(), latest(e.Time, e.run.to)}, e}
+		if before := inForce[alias]; before != nil && before.event.run == e.run {
+			test.from = latest(test.from, before.from) // tests overlap
+			before.to = test.from
+		}
+		if inForce[alias] = test; e.result() != availability.Unknown {
+			t.silentTests[alias] = append(t.silentTests[alias], test)
+		}
+	}
+}
+
 // testsOfSilent returns the successes and failures that testers have recorded of a silent host in a span.
 func (s *story) testsOfSilent(host netip.Addr, when span) []*Event {
 	return selected(during(s.timeline.events[s.alias], when), func(e *Event) bool {
@@ -42,18 +63,16 @@ type resultChange struct {
 
 // resultChanges returns those during the silence of a host, the oldest first.
 func (s *story) resultChanges(host netip.Addr, silent span) (all []resultChange) {
-	for _, e := range s.testsOfSilent(host, silent) {
-		holds := span{e.began(), latest(e.Time, e.run.to)}
-		if holds.from.Sub(silent.from) < moment { // the last poll and the last heartbeat differ a little
-			holds.from = silent.from
+	inSilence := func(at time.Time) time.Time {
+		if at.Sub(silent.from) < moment { // the last poll and the last heartbeat differ a little
+			return silent.from
 		}
-		later := during(s.timeline.events[s.alias], span{e.Time, forever})
-		later = later[slices.Index(later, e)+1:]
-		if i := slices.IndexFunc(later, func(o *Event) bool { return o.run == e.run && o.is(journal.TestedSilent) }); i >= 0 {
-			holds.to = later[i].began()
-		}
-		if holds.to.After(holds.from) {
-			all = append(all, resultChange{holds.from, e.Node, e.result()}, resultChange{holds.to, e.Node, availability.Unknown})
+		return at
+	}
+	for _, test := range s.silentTests[s.alias] {
+		e, from, to := test.event, inSilence(test.from), inSilence(test.to)
+		if e.Entry.Peer == host && !e.Time.After(silent.to) && to.After(from) {
+			all = append(all, resultChange{from, e.Node, e.result()}, resultChange{to, e.Node, availability.Unknown})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b resultChange) int { return a.at.Compare(b.at) })

@@ -106,6 +106,7 @@ type timeline struct {
 	misses []*miss
 	// silences has by host the misses in which no heartbeats came from it, also the short ones. See cuts for agreed.
 	silences, agreed map[netip.Addr][]*miss
+	silentTests      map[string][]*silentTest // by alias, those of one tester in order
 	// deaf has by host the times in which it alone heard nobody. See findDeaf.
 	deaf        map[netip.Addr][]span
 	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
@@ -120,7 +121,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	t := &timeline{
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
-		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{},
+		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{}, silentTests: map[string][]*silentTest{},
 		silences: map[netip.Addr][]*miss{}, agreed: map[netip.Addr][]*miss{}, testedHarms: map[string][]*record{},
 	}
 	for i := range nodes {
@@ -130,6 +131,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 		if n := &nodes[i]; len(n.Journal) > 0 {
 			events := t.readStates(t.read(n))
 			t.findMisses(events)
+			t.findSilentTests(events)
 			for _, e := range events {
 				t.events[e.Entry.Alias] = append(t.events[e.Entry.Alias], e)
 			}
@@ -138,6 +140,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 	for _, events := range t.events {
 		sortEvents(events)
 	}
+	t.findStrayHeartbeats()
 	t.findCuts()
 	t.findDeaf()
 	return t
@@ -202,6 +205,17 @@ func (t *timeline) findMisses(events []*Event) {
 			delete(open, peer)
 		case e.is(journal.Joined) && e.Time.Sub(e.run.from) < together:
 			e.Text = ""
+		}
+	}
+}
+
+// findStrayHeartbeats adds the silences that a heartbeat through a flapping link hides: it ended one silence just before
+// gossip gave up, which then found the host heard. If that host were back, gossip would have had it again at once.
+func (t *timeline) findStrayHeartbeats() {
+	for _, m := range selected(t.misses, func(m *miss) bool { return m.heard && m.length(t.now) > 2*heardLately }) {
+		isBefore := func(o *miss) bool { return o.by == m.by && o.isShort && o.to.Sub(m.from).Abs() < heardLately }
+		if slices.ContainsFunc(t.silences[m.node], isBefore) {
+			m.heard, t.silences[m.node] = false, append(t.silences[m.node], m)
 		}
 	}
 }

@@ -62,6 +62,8 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		switch {
 		case r.Code == Unheard:
 			part.to = s.reachedOthersUntil(r, part)
+		case r.Code == Unserved: // a host that falls silent does not learn that its tests pass again
+			part.to = part.from
 		case !r.isOfDaemon():
 			continue
 		case s.dutiless:

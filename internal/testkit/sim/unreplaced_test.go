@@ -195,3 +195,95 @@ func TestCutsUnderDifferentOrders(t *testing.T) {
 		n.wantHistory("2 times", "it was frozen", "it was drained")
 	})
 }
+
+// A heartbeat gets through, with or without a poll, at about the time at which gossip gives up.
+func TestStrayHeartbeatOfSilentHost(t *testing.T) {
+	for first := 10010 * time.Millisecond; first < 10500*time.Millisecond; first += 100 * time.Millisecond {
+		tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+			n.inject(serviceFreeze, n.Hosts[1])
+			for _, length := range []time.Duration{first, 30 * time.Second} {
+				cut := n.inject(switchFault, active)
+				time.Sleep(length)
+				n.repair(cut)
+				time.Sleep(100 * time.Millisecond)
+			}
+			time.Sleep(15 * time.Second)
+			n.wantDowntime(40 * time.Second)
+		})
+	}
+}
+
+// wantDowntime checks the time that the history counts as down, to two intervals of a check.
+func (n *night) wantDowntime(want time.Duration) {
+	n.t.Helper()
+	var got time.Duration
+	for _, u := range historyOn(n.t, n.Hosts[1], sim.Service, n.begin).Uptimes {
+		got += time.Duration(u.Down * float64(time.Second))
+	}
+	if (got - want).Abs() > 2*time.Second {
+		n.t.Errorf("down for %v, want %v:\n%s", got, want, n.historyOn(n.Hosts[1]))
+	}
+}
+
+// One tester misses the active host earlier, and gets the service all the time. The other one does not.
+func TestTestersOfSilentHostDisagree(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		openPath := n.Net.Cut(func(from, to netip.Addr) bool { return from == active.Addr && to == n.Hosts[2].Addr })
+		time.Sleep(8 * time.Second)
+		open := n.blockGossip(active)
+		n.World.SetWays(func(from, _ *sim.Host) sim.Way {
+			if from == n.Hosts[1] {
+				return sim.Dropped
+			}
+			return sim.Served
+		})
+		time.Sleep(30 * time.Second)
+		n.wantDowntime(0)
+		openPath()
+		open()
+		n.World.SetWays(nil)
+		time.Sleep(15 * time.Second)
+		n.wantDowntime(0)
+	})
+}
+
+func TestRepairWhileGossipIsBlocked(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		refusal := n.inject(portRefuses, active)
+		time.Sleep(10 * time.Second)
+		n.blockGossip(active)
+		time.Sleep(10 * time.Second)
+		n.repair(refusal)
+		time.Sleep(30 * time.Second)
+		n.wantDowntime(20 * time.Second)
+	})
+}
+
+// Its last success says nothing about that time.
+func TestTesterOfSilentHostStandsStill(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		n.blockGossip(active)
+		time.Sleep(20 * time.Second)
+		go n.Hosts[2].Stall(time.Minute)
+		n.inject(powerLoss, active)
+		time.Sleep(80 * time.Second)
+		n.wantDowntime(80 * time.Second)
+	})
+}
+
+// The host that was cut off has missed both others, and one of them is still away.
+func TestStandbyStopsDuringCut(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		cut := n.inject(switchFault, active)
+		time.Sleep(20 * time.Second)
+		n.inject(daemonStop, n.Hosts[2])
+		time.Sleep(20 * time.Second)
+		n.repair(cut)
+		time.Sleep(20 * time.Second)
+		wantWords(n.t, n.historyOn(n.Hosts[1]), "perhaps an outage", "did not hear each other for 4", "!no response from server-01, server-02")
+	})
+}
