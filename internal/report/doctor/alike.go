@@ -100,9 +100,9 @@ func distinctCauses(findings []Finding) (causes []Finding) {
 	return causes
 }
 
-// repeats reports whether a finding about a service says of its host what another one says of another host.
+// repeats reports whether a finding says of its host what another one says of another host.
 func (f Finding) repeats(other Finding) bool {
-	if f.Alias == "" || f.Host == "" || other.Host == "" || f.Host == other.Host {
+	if f.Host == "" || other.Host == "" || f.Host == other.Host {
 		return false
 	}
 	sameServices := f.Alias == other.Alias && slices.Equal(f.Aliases, other.Aliases)

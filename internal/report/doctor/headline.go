@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -232,7 +233,8 @@ func (v Verdict) Explanation() (lines []string) {
 func (v Verdict) Tells(f Finding) bool {
 	tells := func(c Finding) bool {
 		isSameFault := c.Code == f.Code && c.Alias == f.Alias && maps.Equal(c.Arguments, f.Arguments)
-		return c.Text == f.Text || isSameFault && slices.Contains(c.SameOn, f.Host)
+		isSameText := strings.ReplaceAll(c.Text, c.Host, f.Host) == f.Text // the arguments can have the address of the host
+		return c.Text == f.Text || (isSameFault || isSameText) && slices.Contains(c.SameOn, f.Host)
 	}
 	return f.Code == problem.ServiceDown.Code || slices.ContainsFunc(slices.Concat(v.Causes, v.Also), tells)
 }

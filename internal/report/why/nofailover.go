@@ -107,10 +107,10 @@ func (o *outage) hasFailedCheckOn(host netip.Addr) bool {
 	})
 }
 
-// heldBack returns that the failed host kept the service on purpose, if it did.
+// heldBack returns that a failed host kept the service on purpose, if one did.
 func (s *story) heldBack(o *outage) []Reason {
 	e := last(during(s.events, o.span), func(e *Event) bool {
-		return e.is(journal.Attention) && e.Entry.Cause.Is(cause.Circling) && e.Node == o.reasons[0].Node
+		return e.is(journal.Attention) && e.Entry.Cause.Is(cause.Circling) && o.isCausedBy(e.Node)
 	})
 	if e == nil {
 		return nil

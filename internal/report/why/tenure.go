@@ -240,8 +240,13 @@ func (s *story) mayBeLonger(o *outage) bool {
 		return true
 	}
 	return s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
-		return s.isUnwatchedBeside(t, o) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
+		return s.isUnwatchedBeside(t, o) || o.followsUnrecorded(t) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
+}
+
+// followsUnrecorded reports whether an outage begins with a takeover from a host whose journal is missing. It may have begun there.
+func (o *outage) followsUnrecorded(t *tenure) bool {
+	return t.seen && !o.isCausedBy(t.node) && o.from.Sub(t.to).Abs() < moment
 }
 
 // beginsWithWatch reports whether client checks have found an outage as soon as they could, after a takeover or a start of the daemon.

@@ -45,7 +45,8 @@ function headline(level, text, lines, next) {
 // tells reports whether a cause stands for a problem.
 function tells(cause, p) {
   const isSameFault = cause.code === p.code && cause.alias === p.alias && JSON.stringify(cause.arguments) === JSON.stringify(p.arguments);
-  return cause.text === p.text || isSameFault && (cause.same_on ?? []).includes(p.host);
+  const isSameText = cause.text.split(cause.host).join(p.host) === p.text; // the arguments can have the address of the host
+  return cause.text === p.text || (isSameFault || isSameText) && (cause.same_on ?? []).includes(p.host);
 }
 
 // news is the top while clients notice a fault: what is down, then each cause with its remedy.
