@@ -34,7 +34,8 @@ func newRedisPair(t *testing.T, settings ...string) *databases {
 func (d *databases) healthyPair(t *testing.T) {
 	t.Helper()
 	until(t, "one host can be lost", 2*time.Minute, func() string {
-		return contains(d.data[0].mrkmctl(t, "--why", "db"), "Synchronous standby: ")
+		why := d.data[0].mrkmctl(t, "--why", "db")
+		return contains(why, "Synchronous standby: ") + contains(why, "only for writes after which the client sends WAIT")
 	})
 }
 

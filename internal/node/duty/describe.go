@@ -157,6 +157,7 @@ func (db *Database) describe() *why.Database {
 	s.Behind = s.Behind && s.Unready != ""
 	s.Unready = db.examiner.unready()
 	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || db.runner.State().Server.Filtered, Discarded: db.server.Discarded()}
+	d.NeedsWait = db.cfg.Kind == "redis"
 	if s.Role == dbreport.RoleReplica {
 		d.Lag = db.runner.State().Staleness(time.Now()).Seconds()
 	}

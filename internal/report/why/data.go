@@ -114,6 +114,9 @@ func (p *present) sayCommits(n *Node) {
 	default:
 		p.say("Synchronous standby: %s.", standbys)
 	}
+	if d.NeedsWait && d.Synchronous > 0 && d.Acks > 0 {
+		p.say("That holds only for writes after which the client sends WAIT. Others wait for no replica, and a failover can lose them.")
+	}
 	if d.Strict && d.Acks < d.Synchronous && !paused {
 		follow := fmt.Sprintf("%d replicas follow", d.Synchronous)
 		if d.Synchronous == 1 {

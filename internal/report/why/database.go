@@ -14,6 +14,8 @@ type Database struct {
 	Lag float64 `json:"lag"`
 	// Asynchronous reports that no commit waits for the host.
 	Asynchronous bool `json:"asynchronous,omitempty"`
+	// NeedsWait reports that a write waits for replicas only if its client asks for that, with the WAIT of Redis.
+	NeedsWait bool `json:"needs_wait,omitempty"`
 	// Paused is why the host leaves its server alone, such as "paused by alice: new disks", since PausedSince; "": it does not.
 	Paused      string    `json:"paused,omitempty"`
 	PausedSince time.Time `json:"paused_since,omitzero"`

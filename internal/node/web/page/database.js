@@ -10,7 +10,7 @@ function commits(primary) {
   if (!primary) return 'no primary is known';
   const { need = 0, confirming = [], outsiders = 0 } = primary.data;
   if (need === 0) return 'no synchronous standby';
-  if (confirming.length >= need) return count(need, 'synchronous standby');
+  if (confirming.length >= need) return count(need, 'synchronous standby') + (primary.data.needs_wait ? ' for writes with WAIT' : '');
   if (confirming.length + outsiders >= need) return 'replicas that no takeover asks confirm commits';
   return `${confirming.length} of ${need} necessary replicas confirm commits`;
 }
