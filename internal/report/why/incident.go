@@ -174,6 +174,9 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	}
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = s.mayBeShorter(o)
+	if when, found := s.isolationAfter(o); found {
+		in.Again = append(in.Again, s.isolationText(o, when))
+	}
 	if in.cachedFor = s.cachedFor(o); in.cachedFor > 0 {
 		in.Again = append(in.Again, fmt.Sprintf("Clients that had cached the address of %s may have failed for up to %s more, its ttl", s.name(o.reasons[0].Node), exactly(in.cachedFor)))
 	}

@@ -115,8 +115,13 @@ func (s *story) clients() (l Lane) {
 			l[i].State = Handover
 		}
 	}
-	for _, both := range s.overlaps() {
-		l.paint(span{both.Time, both.Time.Add(seconds(both.Seconds))}, Stretch{State: Split})
+	assumed := l.assumed()
+	for _, overlap := range s.overlaps() {
+		both := span{overlap.Time, overlap.Time.Add(seconds(overlap.Seconds))}
+		l.paint(both, Stretch{State: Split})
+		for _, part := range selected(assumed, both.touches) { // two hosts that nobody watched prove no more than one
+			l.paint(part.within(both), Stretch{State: Split, Assumed: true})
+		}
 	}
 	for _, r := range s.harms(availability.Degraded) {
 		l.paint(r.span, stretchOf(r.state))
@@ -134,6 +139,20 @@ func (s *story) clients() (l Lane) {
 	s.paintStatic(&l)
 	l.paint(span{to: s.horizon()}, Stretch{})
 	return l
+}
+
+// assumed returns the times of the stretches that are only assumed.
+func (l Lane) assumed() (all []span) {
+	for i, stretch := range l {
+		when := span{stretch.From, forever}
+		if i+1 < len(l) {
+			when.to = l[i+1].From
+		}
+		if stretch.Assumed {
+			all = append(all, when)
+		}
+	}
+	return all
 }
 
 // paintService paints a tenure without some lapses.
@@ -160,7 +179,7 @@ func (s *story) unwatched(t *tenure) (all []*lapse) {
 			all = append(all, &lapse{span: r.span})
 		}
 	}
-	for _, cut := range slices.Concat(s.cuts(t.node, t.span), s.disputedSilences(t)) { // its host does not notice that
+	for _, cut := range slices.Concat(s.cuts(t.node, t.span), s.disputedSilences(t), s.isolations(t.node, t.span)) { // its host does not notice that
 		if !t.explains(cut) {
 			all = append(all, &lapse{span: cut.span})
 		}

@@ -107,6 +107,8 @@ type timeline struct {
 	// silences has by host the misses in which no heartbeats came from it, also the short ones. See cuts for agreed.
 	silences, agreed map[netip.Addr][]*miss
 	silentTests      map[string][]*silentTest // by alias, those of one tester in order
+	isolated         map[netip.Addr][]*miss   // see isolations
+	linkReturns      map[netip.Addr][]*Event
 	// deaf has by host the times in which it alone heard nobody. See findDeaf.
 	deaf        map[netip.Addr][]span
 	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
@@ -122,6 +124,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
 		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{}, silentTests: map[string][]*silentTest{},
+		isolated: map[netip.Addr][]*miss{}, linkReturns: map[netip.Addr][]*Event{},
 		silences: map[netip.Addr][]*miss{}, agreed: map[netip.Addr][]*miss{}, testedHarms: map[string][]*record{},
 	}
 	for i := range nodes {
@@ -132,6 +135,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 			events := t.readStates(t.read(n))
 			t.findMisses(events)
 			t.findSilentTests(events)
+			t.linkReturns[n.Address] = selected(events, isLinkReturn)
 			for _, e := range events {
 				t.events[e.Entry.Alias] = append(t.events[e.Entry.Alias], e)
 			}

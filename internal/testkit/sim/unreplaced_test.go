@@ -287,3 +287,23 @@ func TestStandbyStopsDuringCut(t *testing.T) {
 		wantWords(n.t, n.historyOn(n.Hosts[1]), "perhaps an outage", "did not hear each other for 4", "!no response from server-01, server-02")
 	})
 }
+
+// The switch passes no packet. Each host serves, and that time is not up.
+func TestAllHostsAreIsolated(t *testing.T) {
+	for _, length := range []time.Duration{7 * time.Second, 30 * time.Second} {
+		tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
+			for _, h := range n.Hosts {
+				n.inject(switchFault, h)
+			}
+			time.Sleep(length)
+			for _, cut := range n.lasting() {
+				n.repair(cut)
+			}
+			time.Sleep(20 * time.Second)
+			n.wantHistory("at least", "heard no other host")
+			if u := n.judgeHistory().Uptimes[0]; u.Down+u.Unknown < length.Seconds()-1 {
+				n.t.Errorf("the client has failed for %v, and the history has %+v", length, u)
+			}
+		})
+	}
+}

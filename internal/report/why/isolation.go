@@ -1,0 +1,84 @@
+package why
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/report/journal"
+)
+
+// This file finds when a host heard none of the others, although they ran: as behind a switch that has failed.
+// Such a host serves, and nobody sees whether clients arrive. No two hosts can agree that it was cut off.
+
+// isolations returns those of a host that touch a span.
+func (t *timeline) isolations(host netip.Addr, when span) []*miss {
+	if _, isKnown := t.isolated[host]; !isKnown {
+		t.isolated[host] = t.findIsolations(host)
+	}
+	return selected(t.isolated[host], func(m *miss) bool { return m.touches(when) })
+}
+
+func (t *timeline) findIsolations(host netip.Addr) (all []*miss) {
+	var own []*miss
+	byNode := map[netip.Addr][]*miss{}
+	for node, silences := range t.silences {
+		byNode[node] = selected(silences, func(m *miss) bool { return m.by == host })
+		own = append(own, byNode[node]...)
+	}
+	slices.SortFunc(own, func(a, b *miss) int { return a.from.Compare(b.from) })
+	for _, m := range slices.Backward(own) { // an isolation begins with the last of its silences
+		if n := len(all); n > 0 && all[n-1].from.Sub(m.from) < heardLately || !t.wasAtWork(m.node, m.span) {
+			continue
+		}
+		if when := t.missedAll(m, byNode); when.to.After(when.from) {
+			all = append(all, &miss{span: when, by: host, node: host})
+		}
+	}
+	return all
+}
+
+// missedAll returns the part of a silence in which its host heard no other one either. byNode has the silences at that host.
+func (t *timeline) missedAll(m *miss, byNode map[netip.Addr][]*miss) span {
+	when := m.span
+	for other := range t.nodes {
+		if other == m.by || other == m.node {
+			continue
+		}
+		if too := last(byNode[other], func(o *miss) bool { return o.touches(when) }); too != nil {
+			when = when.within(too.span)
+		} else if t.ran(other, when) {
+			return span{}
+		}
+	}
+	return when
+}
+
+// wasAtWork reports whether nothing in the journal of a host explains its silence: the same daemon is
+// heard again, and has had its link well before that.
+func (t *timeline) wasAtWork(host netip.Addr, silent span) bool {
+	stoodStill := slices.ContainsFunc(t.standstills[host], func(still standstill) bool { return still.touches(silent) })
+	lackedLink := during(t.linkReturns[host], span{silent.to.Add(-unnoticed), silent.to.Add(moment)})
+	return !silent.lasts() && t.ran(host, silent) && !stoodStill && len(lackedLink) == 0
+}
+
+func isLinkReturn(e *Event) bool { return e.is(journal.Reachable) }
+
+// isolationAfter returns for how long the host that ended an outage still heard nobody.
+func (s *story) isolationAfter(o *outage) (when span, found bool) {
+	if o.next == nil {
+		return span{}, false
+	}
+	soon := o.to.Add(moment)
+	all := s.isolations(o.next.node, span{soon, soon})
+	if all == nil {
+		return span{}, false
+	}
+	return span{o.to, all[0].to}, true
+}
+
+// isolationText says that an outage may have gone on in that time.
+func (s *story) isolationText(o *outage, when span) string {
+	return fmt.Sprintf("It may have lasted %s longer: %s heard no other host in that time, so nobody saw whether clients arrived",
+		exactly(when.length(s.now)), s.name(o.next.node))
+}
