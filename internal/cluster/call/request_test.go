@@ -194,3 +194,16 @@ func TestNameIsDeclaredOnce(t *testing.T) {
 		}()
 	}
 }
+
+func TestOutdatedRequestIsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sent, began := 0, time.Now()
+		p := NewPeers(func(netip.Addr, []byte) { sent++ }, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := Request[Nothing, Nothing]{}.AskUntil(ctx, p, netip.MustParseAddr("192.0.2.1"), Nothing{}, began.Add(5*repeatAfter/2))
+		if err == nil || sent != 3 || time.Since(began) != time.Minute {
+			t.Errorf("sent it %d times, and got %v after %v", sent, err, time.Since(began))
+		}
+	})
+}

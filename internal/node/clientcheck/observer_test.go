@@ -252,3 +252,16 @@ func TestOutageBeginsWithListener(t *testing.T) {
 		})
 	}
 }
+
+func TestLateReply(t *testing.T) {
+	w, tester, now := newActiveHost(t, true, verdict{}).watches["web"], netip.MustParseAddr("192.0.2.2"), time.Now()
+	w.refused[tester] = now
+	w.note(tester, reply{result: result{Check: "a"}, at: now, due: now.Add(-testInterval)})
+	if _, comesLast := w.refused[tester]; !comesLast || len(w.replies) != 1 {
+		t.Errorf("a late reply counts, and prompt testers come first; got %v and %v", w.replies, w.refused)
+	}
+	w.note(tester, reply{result: fails, at: now, due: now.Add(-2 * testInterval)})
+	if w.failingTesters() != 0 {
+		t.Error("the reply to an earlier poll has replaced that to a later one")
+	}
+}

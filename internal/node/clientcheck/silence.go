@@ -1,6 +1,7 @@
 package clientcheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -72,7 +73,7 @@ func (t *Tester) testSilentHost(ctx context.Context, c clientCheck, s *series, b
 		return
 	}
 	isFirst := tests.latest.IsZero()
-	if hasStoodStill := !isFirst && time.Since(tests.latest) > c.timeout+forgetAfter; hasStoodStill {
+	if hasStoodStill := time.Since(cmp.Or(tests.latest, s.polled)) > c.timeout+forgetAfter; hasStoodStill {
 		err = check.ErrUnknown
 	}
 	tests.latest = began

@@ -21,10 +21,10 @@ func (t *timeline) isolations(host netip.Addr, when span) []*miss {
 
 func (t *timeline) findIsolations(host netip.Addr) (all []*miss) {
 	var own []*miss
-	byNode := map[netip.Addr][]*miss{}
+	byNode := t.stopsSeenBy(host)
 	for node, silences := range t.silences {
-		byNode[node] = selected(silences, func(m *miss) bool { return m.by == host })
-		own = append(own, byNode[node]...)
+		ofNode := selected(silences, func(m *miss) bool { return m.by == host })
+		own, byNode[node] = append(own, ofNode...), append(byNode[node], ofNode...)
 	}
 	slices.SortFunc(own, func(a, b *miss) int { return a.from.Compare(b.from) })
 	for _, m := range slices.Backward(own) { // an isolation begins with the last of its silences
@@ -38,18 +38,32 @@ func (t *timeline) findIsolations(host netip.Addr) (all []*miss) {
 	return all
 }
 
-// missedAll returns the part of a silence in which its host heard no other one either. byNode has the silences at that host.
+// stopsSeenBy returns for each other host when this one knew it to be stopped.
+func (t *timeline) stopsSeenBy(host netip.Addr) map[netip.Addr][]*miss {
+	all := map[netip.Addr][]*miss{}
+	for _, e := range selected(t.events[""], func(e *Event) bool { return e.Node == host }) {
+		switch peer, n := e.Entry.Peer, len(all[e.Entry.Peer]); {
+		case e.is(journal.Left):
+			all[peer] = append(all[peer], &miss{span: span{e.Time, forever}, by: host, node: peer})
+		case e.is(journal.Joined) && n > 0:
+			all[peer][n-1].to = earliest(all[peer][n-1].to, e.Time)
+		}
+	}
+	return all
+}
+
+// missedAll returns the part of a silence in which its host heard no other one either. byNode has when it missed each.
 func (t *timeline) missedAll(m *miss, byNode map[netip.Addr][]*miss) span {
 	when := m.span
 	for other := range t.nodes {
 		if other == m.by || other == m.node {
 			continue
 		}
-		if too := last(byNode[other], func(o *miss) bool { return o.touches(when) }); too != nil {
-			when = when.within(too.span)
-		} else if t.ran(other, when) {
+		too := last(byNode[other], func(o *miss) bool { return o.touches(when) })
+		if too == nil {
 			return span{}
 		}
+		when = when.within(too.span)
 	}
 	return when
 }
@@ -64,7 +78,7 @@ func (t *timeline) wasAtWork(host netip.Addr, silent span) bool {
 
 func isLinkReturn(e *Event) bool { return e.is(journal.Reachable) }
 
-// isolationAfter returns for how long the host that ended an outage still heard nobody.
+// isolationAfter returns for how long the host that ended an outage still heard nobody, unless a tester got the service then.
 func (s *story) isolationAfter(o *outage) (when span, found bool) {
 	if o.next == nil {
 		return span{}, false
@@ -74,7 +88,8 @@ func (s *story) isolationAfter(o *outage) (when span, found bool) {
 	if all == nil {
 		return span{}, false
 	}
-	return span{o.to, all[0].to}, true
+	when = span{o.to, all[0].to}
+	return when, s.timesOfResults(o.next.node, when, results.anyPasses) == nil
 }
 
 // isolationText says that an outage may have gone on in that time.

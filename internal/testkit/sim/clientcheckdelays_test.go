@@ -89,7 +89,6 @@ func TestLateRepliesOfTestersCount(t *testing.T) {
 			c.World.SetWays(nil)
 			c.Net.SetDelay(time.Millisecond, time.Millisecond)
 			c.Within(noticed, "up", isUp)
-			c.Holds(10*time.Second, "up, although earlier replies still arrive", isUp)
 			return active
 		})
 	}

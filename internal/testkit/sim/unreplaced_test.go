@@ -307,3 +307,31 @@ func TestAllHostsAreIsolated(t *testing.T) {
 		})
 	}
 }
+
+// The next host has heard the third one all the time, whose journal is missing now.
+func TestFailoverIsNoIsolation(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		cut := n.inject(switchFault, active)
+		time.Sleep(30 * time.Second)
+		n.repair(cut)
+		time.Sleep(10 * time.Second)
+		n.inject(daemonStop, n.Hosts[2])
+		wantWords(n.t, n.historyOn(n.Hosts[1]), "1 outage", "!heard no other host", "!state is unknown")
+	})
+}
+
+// Its first success says nothing about the time since the last poll.
+func TestTesterStandsStillBeforeFirstTest(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.inject(serviceFreeze, n.Hosts[1])
+		open := n.blockGossip(active)
+		refusal := n.inject(portRefuses, active)
+		time.Sleep(500 * time.Millisecond)
+		go n.Hosts[2].Stall(time.Minute)
+		time.Sleep(55 * time.Second)
+		n.repair(refusal)
+		time.Sleep(20 * time.Second)
+		n.wantDowntime(56 * time.Second)
+		open()
+	})
+}
