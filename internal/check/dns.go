@@ -84,6 +84,7 @@ func exchangeDNS(ctx context.Context, network, server string, query *dns.Msg) (*
 		return nil, fmt.Errorf("this is not a response to the query: %s", excerpt(packet))
 	case err != nil:
 		return nil, fmt.Errorf("malformed response: %w", err)
+	case len(response.Question) == 0 && response.Rcode != dns.RcodeSuccess: // a server can refuse a query without reading it, as unbound does
 	case len(response.Question) != 1 || !isSame(response.Question[0]):
 		return nil, errors.New("this is the response to another query")
 	}

@@ -237,6 +237,9 @@ func TestDNSResponses(t *testing.T) {
 		{"without a query", func(_ string, q []byte) []byte {
 			return reply(t, q, func(m *dnsmessage.Message) { m.Questions = nil }, dnsmessage.TypeA)
 		}, "this is the response to another query"},
+		{"an error without the query", func(_ string, q []byte) []byte {
+			return reply(t, q, func(m *dnsmessage.Message) { m.Questions, m.RCode = nil, dnsmessage.RCodeRefused })
+		}, "REFUSED"},
 		{"half a response", func(_ string, q []byte) []byte {
 			whole := reply(t, q, nil, dnsmessage.TypeA)
 			return whole[:len(whole)-3]
