@@ -150,7 +150,7 @@ func (i *Incident) Text() string {
 		when = "noticed " + when
 	}
 	fmt.Fprintf(&b, "%s, %s\n", i.Title, when)
-	once := newErrorOnce(nil, i.Events)
+	once := newErrorOnce(nil, i.Events, i.Reasons...)
 	if len(i.Causes) > 0 {
 		causes := once.lines(i.Causes)
 		for n, text := range causes {

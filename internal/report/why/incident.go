@@ -109,7 +109,8 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 			in.Title, in.kind, in.node = fmt.Sprintf("%s on %s: %s", s.alias, e.Name, e.Text), fmt.Sprint(e.Entry.Event, e.Entry.Cause.Code, e.Node), e.Node
 			all = append(all, in)
 		}
-		if s.hadClientsWhileFailing(e) {
+		isOutage := func(in *Incident) bool { return in.Out > 0 && in.has(e.Time) }
+		if s.hadClientsWhileFailing(e) && !slices.ContainsFunc(all, isOutage) {
 			s.addLateRemoval(near(e.Time, calm), e)
 		}
 	}

@@ -20,8 +20,13 @@ type errorOnce struct {
 }
 
 // newErrorOnce returns one that knows the errors of checks, hooks and clouds.
-func newErrorOnce(findings []doctor.Finding, events []Event) *errorOnce {
+func newErrorOnce(findings []doctor.Finding, events []Event, reasons ...Reason) *errorOnce {
 	var all []string
+	for _, r := range reasons {
+		if r.Code == waitHealth || r.Code == waitData { // that check can have failed before the events
+			all = append(all, terminal.Printable(r.Detail))
+		}
+	}
 	for _, f := range findings {
 		if f.Code == problem.CheckFails.Code {
 			all = append(all, terminal.Printable(f.Arguments["detail"]))
