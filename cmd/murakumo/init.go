@@ -98,6 +98,7 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	for _, w := range cfg.Warnings {
 		fmt.Fprintf(std.out, "warning        %s\n", w)
 	}
+	fmt.Fprint(std.out, unitsNote(h.Service))
 	voters.print(std)
 	if err := own.save(std); err != nil {
 		return err

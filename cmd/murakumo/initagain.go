@@ -94,6 +94,7 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	}
 
 	fmt.Fprintf(std.out, "this host      %s, %s\n", h.Address, now.Host.Name)
+	fmt.Fprint(std.out, unitsNote(h.Service))
 	voters.print(std)
 	if err := saveNew(own, plan, next, std); err != nil {
 		return err

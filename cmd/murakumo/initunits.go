@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
+	"murakumo/internal/config/setup"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/host/watchdog"
 )
@@ -38,9 +39,9 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 		return fmt.Errorf("--unit has no meaning with --%s: the server of a database runs on all its hosts", kind)
 	case c.Follow != "":
 		return errors.New("--unit has no meaning with --follow: the server of another tool runs on all its hosts")
-	case connectsToThisHost(c.Check):
-		return errors.New("--check has to pass before a host starts the units, so it cannot test them: remove it, because Murakumo watches them. " +
-			"If it tests another server that the units need, add the key check to the file afterwards")
+	case connectsToThisHost(c.Check) && !(setup.Service{VIP: c.VIP, Check: c.Check}).HasClientCheck():
+		return errors.New("--check has to pass before a host starts the units, so it cannot test them: remove it. " +
+			"Add it to the file afterwards: as client-check if it tests the units at their virtual IP, or as check if it tests another server that they need")
 	}
 	for _, name := range names {
 		if err := config.CheckUnit(name); err != nil {
@@ -63,6 +64,17 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 		return fmt.Errorf("nothing was changed, because this host has no watchdog for --fence: %w. Load the driver of its watchdog, or softdog, without nowayout", err)
 	}
 	return nil
+}
+
+// unitsNote returns a line about what becomes of a unit that hangs, or "".
+func unitsNote(s setup.Service) string {
+	switch {
+	case s.Units == nil || s.VIP == "":
+		return ""
+	case s.HasClientCheck():
+		return "units          --check is their client-check: a unit that hangs is an outage in the reports, and moves nothing\n"
+	}
+	return "units          a unit that hangs counts as working, unless the file of " + s.Name + " has a client-check\n"
 }
 
 // connectsToThisHost reports whether a check only tests servers of this host, as the check of a service usually does.

@@ -87,6 +87,9 @@ func flagsOf(c *config.Config, name string) map[string]string {
 	}
 	if len(d.Units) > 0 {
 		all["--unit"] = strings.Join(d.Units, ",")
+		if d.ClientCheck != nil {
+			all["--check beside --unit"] = d.ClientCheck.String()
+		}
 	}
 	if d.Fence {
 		all["--fence"] = ""

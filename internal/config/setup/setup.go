@@ -71,7 +71,7 @@ func (s Service) Text() string {
 	if s.Cloud != "" {
 		text += "    " + line("cloud", s.Cloud)
 	}
-	if s.Check != "" {
+	if onlyForClients := s.Units != nil && s.HasClientCheck(); s.Check != "" && !onlyForClients { // no standby runs the units
 		text += "    " + line("check", s.Check)
 	}
 	if s.Follow != "" {
@@ -86,7 +86,7 @@ func (s Service) Text() string {
 	if s.Fence {
 		text += "    exclusive: true\n    fence: watchdog\n"
 	}
-	if s.VIP != "" && config.SuitsClients(s.Check) {
+	if s.HasClientCheck() {
 		text += "    " + line("client-check", s.Check)
 	}
 	switch s.Database {
@@ -106,6 +106,9 @@ func (s Service) Text() string {
 	}
 	return text
 }
+
+// HasClientCheck reports whether standbys run Check at the virtual IP.
+func (s Service) HasClientCheck() bool { return s.VIP != "" && config.SuitsClients(s.Check) }
 
 // checksDNSPort reports whether the service is a DNS server on the host with this address.
 func (s Service) checksDNSPort(host netip.Addr) bool {

@@ -41,6 +41,8 @@ func TestDecide(t *testing.T) {
 			`program: "/usr/local/sbin/mydb -x"` + "\n", "", `"--program=/usr/local/sbin/mydb -x"`},
 		{"units with a fence", Host{Service: Service{Name: "db", Units: []string{`my\x2ddata.mount`, "nginx"}, Fence: true}}, "",
 			"    units:\n      - \"my\\\\x2ddata.mount\"\n      - nginx\n    exclusive: true\n    fence: watchdog\n", "", `--unit 'my\x2ddata.mount,nginx' --fence watchdog`},
+		{"units of a web server", Host{Service: Service{Name: "db", VIP: "10.0.0.100/24", Units: []string{"nginx"}, Check: "http_get /"}}, "",
+			"    vip: 10.0.0.100/24\n    units:\n      - nginx\n    client-check: \"http_get /\"\n", "", `--check "http_get /" --unit nginx`},
 		{"a service", Host{Service: Service{Name: "db", VIP: "10.0.0.100/24", Check: "file_check '/run/db'"}},
 			"", "alias:\n  - name: db\n    vip: 10.0.0.100/24\n    check: \"file_check '/run/db'\"\n", "",
 			`--service db --vip 10.0.0.100/24 --check "file_check '/run/db'"`},
