@@ -109,11 +109,12 @@ func (x *search) missingResolvers() {
 	}
 }
 
-// standbysWithoutBackend takes the readiness from the standbys of a service whose client check tests a listener
-// that has no backend there. A backend on the standby itself may start with the takeover.
-func (x *search) standbysWithoutBackend() {
+// standbysWithoutListener takes the readiness from the standbys of a service whose client check tests a listener
+// that lacks its port or a backend there. A backend on the standby itself may start with the takeover.
+func (x *search) standbysWithoutListener() {
 	for _, f := range x.found {
-		if f.Code != problem.NoBackend.Code {
+		lacksPort := f.Code == problem.NotListening.Code
+		if !lacksPort && f.Code != problem.NoBackend.Code {
 			continue
 		}
 		testing, backends := x.testedBy[availability.OfListener(f.Arguments["listener"], f.Host)], x.failingBackends(f)
@@ -126,7 +127,8 @@ func (x *search) standbysWithoutBackend() {
 				at := b.Address.Addr()
 				return at.IsLoopback() || at == f.Host || slices.Contains(c.OwnAddresses, at) || slices.Contains(c.Addresses, at)
 			}
-			if c.Role == roster.Standby && len(backends) > 0 && !slices.ContainsFunc(backends, isLocal) {
+			lacksBackend := len(backends) > 0 && !slices.ContainsFunc(backends, isLocal)
+			if c.Role == roster.Standby && (lacksPort || lacksBackend) {
 				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true, failsTests: true})
 			}
 		}
