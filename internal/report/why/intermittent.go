@@ -63,13 +63,15 @@ func (g *harmGroup) hasSingleResets(troubles []*trouble) bool {
 // firstFailure is how long a host can need to notice that a service has never worked there.
 const firstFailure = 4 * time.Second
 
-// failsAgainSoon reports whether the host that took over after an outage had a fault at once. It may have served nobody.
+// failsAgainSoon reports whether the host that took over after an outage had a fault at once, or a tester
+// still failed at the one that had recovered. It may have served nobody.
 func (s *story) failsAgainSoon(o *outage) bool {
-	if o.next == nil || o.next.node == o.reasons[0].Node {
+	if o.next == nil {
 		return false
 	}
 	soon := span{o.to.Add(lookDelay), o.to.Add(firstFailure)}
 	return slices.ContainsFunc(s.allRecords(), func(r *record) bool {
-		return r.state.IsHarm() && !r.event.Entry.Vacant && r.event.Node == o.next.node && r.touches(soon)
+		isNew := o.next.node != o.reasons[0].Node || r.hasCause(problem.PartlyUnreached.Code)
+		return isNew && r.state.IsHarm() && !r.event.Entry.Vacant && r.event.Node == o.next.node && r.touches(soon)
 	})
 }
