@@ -72,7 +72,7 @@ func unitsNote(s setup.Service) string {
 	case s.Units == nil || s.VIP == "":
 		return ""
 	case s.HasClientCheck():
-		return "units          --check is their client-check: a unit that hangs is an outage in the reports, and moves nothing\n"
+		return "units          standbys run the check at the virtual IP, as client-check: a failure is reported, and causes no failover\n"
 	}
 	return "units          a unit that hangs counts as working, unless the file of " + s.Name + " has a client-check\n"
 }
