@@ -72,7 +72,7 @@ func unitsNote(s setup.Service) string {
 	case s.Units == nil || s.VIP == "":
 		return ""
 	case s.HasClientCheck():
-		return "units          standbys run the check at the virtual IP, as client-check: a failure is reported, and causes no failover\n"
+		return "units          the check runs only at the virtual IP, as client-check: a failure is reported, and causes no failover\n"
 	}
 	return "units          a unit that hangs counts as working, unless the file of " + s.Name + " has a client-check\n"
 }

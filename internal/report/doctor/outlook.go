@@ -111,6 +111,7 @@ func (x *search) missingResolvers() {
 
 // standbysWithoutListener takes the readiness from the standbys of a service whose client check tests a listener
 // that lacks its port or a backend there. A backend on the standby itself may start with the takeover.
+// A hook may free the port, so planned moves do not avoid a host for that.
 func (x *search) standbysWithoutListener() {
 	for _, f := range x.found {
 		lacksPort := f.Code == problem.NotListening.Code
@@ -129,7 +130,7 @@ func (x *search) standbysWithoutListener() {
 			}
 			lacksBackend := len(backends) > 0 && !slices.ContainsFunc(backends, isLocal)
 			if c.Role == roster.Standby && (lacksPort || lacksBackend) {
-				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true, failsTests: true})
+				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true, failsTests: !lacksPort})
 			}
 		}
 	}

@@ -56,7 +56,8 @@ func (t *timeline) stopsSeenBy(host netip.Addr) map[netip.Addr][]*miss {
 func (t *timeline) missedAll(m *miss, byNode map[netip.Addr][]*miss) span {
 	when := m.span
 	for other := range t.nodes {
-		if other == m.by || other == m.node {
+		wasOff := t.runs[other] != nil && !slices.ContainsFunc(t.runs[other], func(r *run) bool { return r.touches(when) })
+		if other == m.by || other == m.node || wasOff {
 			continue
 		}
 		too := last(byNode[other], func(o *miss) bool { return o.touches(when) })
