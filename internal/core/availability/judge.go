@@ -287,7 +287,12 @@ func (j judge) isBlind(s roster.Service) bool {
 
 // blinds reports whether a problem can keep its host from seeing the other hosts of a service.
 func blinds(p problem.Problem) bool {
-	return p.Code == problem.KeyLacking.Code || p.Code == problem.LinkDown.Code && p.Harm() != problem.Harmless
+	return p.Code == problem.KeyLacking.Code || IsOwnLinkDown(p)
+}
+
+// IsOwnLinkDown reports whether a problem is about the link of its host's own address, and not only that of a virtual IP.
+func IsOwnLinkDown(p problem.Problem) bool {
+	return p.Code == problem.LinkDown.Code && p.Harm() != problem.Harmless
 }
 
 // concerns reports whether a problem of a service is about the clients of a host.

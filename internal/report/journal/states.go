@@ -358,11 +358,20 @@ func changeTo(s availability.Standing, look Look) change {
 			c.cause = p
 		}
 	}
+	if i := slices.IndexFunc(look.Problems, availability.IsOwnLinkDown); i >= 0 && c.cause.Code == "" && look.hasWithdrawn(s) {
+		c.cause = look.Problems[i]
+	}
 	if slices.Contains(problem.OfClientChecks, c.cause.Code) {
 		c.byResolver = slices.ContainsFunc(s.Causes, func(i int) bool { return availability.IsOfResolver(look.Problems[i]) })
 	}
 	c.code, c.peers, c.manner = c.cause.Code, fmt.Sprint(c.cause.Peers), c.cause.Manner
 	return c
+}
+
+// hasWithdrawn reports whether a service may lack a host only because this one, which has no link, has withdrawn its records.
+// The entry has to name that link: it can be back before the journal has its problem.
+func (look Look) hasWithdrawn(s availability.Standing) bool {
+	return s.Vacant && (s.State == availability.Unknown || look.OnDuty[s.Name])
 }
 
 // newFailure returns when the check of a service succeeded last, if its failure has just left the service without a host.
@@ -434,6 +443,7 @@ func entriesOf(changes []change, look Look) (all []Entry) {
 		cause   problem.Key
 	}
 	places := map[likeness]int{}
+	var causes []map[problem.Key]bool // of each entry
 	for _, c := range changes {
 		like := likeness{condition: c.condition, kind: c.Kind, seconds: int(look.Time.Sub(c.changed).Seconds())}
 		if len(changes) <= manyChanges {
@@ -441,14 +451,15 @@ func entriesOf(changes []change, look Look) (all []Entry) {
 		}
 		if _, found := places[like]; !found {
 			places[like] = len(all)
-			all = append(all, c.entry(look))
+			all, causes = append(all, c.entry(look)), append(causes, map[problem.Key]bool{})
 		}
 		e := &all[places[like]]
 		e.Names = append(e.Names, c.Name)
+		causes[places[like]][c.cause.Key()] = true
 	}
 	for i := range all {
-		if e := &all[i]; e.Why != "" && len(e.Names) > 1 {
-			e.Why = fmt.Sprintf("%s; and %d more like it", e.Why, len(e.Names)-1)
+		if e := &all[i]; len(causes[i]) > 1 {
+			e.Why = fmt.Sprintf("%s; and %d more like it", e.Why, len(causes[i])-1)
 		}
 	}
 	return all

@@ -343,8 +343,8 @@ func (s *story) hasLinkLapse(r *record) bool {
 	})
 }
 
-// reasonOf returns why a host with the service served nobody. A host that has withdrawn its records, as
-// without a link, names no cause then, but has noted one at about that time.
+// reasonOf returns why a host with the service served nobody. A host that has withdrawn its records
+// can name no cause then, and have noted one at about that time.
 func (s *story) reasonOf(r *record) Reason {
 	if r.isHarm() {
 		return r.reason()
@@ -357,7 +357,9 @@ func (s *story) reasonOf(r *record) Reason {
 		return e.Node == why.Node && e.is(journal.Trouble) && e.Entry.Cause.Code == string(problem.LinkDown.Code)
 	}
 	hasNeverPassed := func(e *Event) bool { return e.Node == why.Node && e.is(journal.StillUnhealthy) }
-	if before := last(s.serviceRecords(), precedes); before != nil {
+	if r.hasCause(problem.LinkDown.Code) {
+		why.Code, why.Detail = Unserved, r.event.Entry.Why
+	} else if before := last(s.serviceRecords(), precedes); before != nil {
 		why.Code, why.Detail = Unserved, before.event.Entry.Why
 	} else if e := last(during(s.events, span{r.from, r.from}.widened(lookInterval)), isUnplugged); e != nil {
 		why.Code, why.Detail = Unserved, e.Entry.Why

@@ -200,3 +200,30 @@ func TestUptimeOfHostDeniesNoOutage(t *testing.T) {
 		t.Errorf("it is:\n%s", text)
 	}
 }
+
+// The link of a name's active host flaps. Each loss is over before the journal has it as a problem.
+func TestShortLossesOfLink(t *testing.T) {
+	link := problem.LinkDown.With(problem.Link{Link: "eth0 has no carrier"})
+	link.Clients = problem.SomeClients
+	for _, state := range []availability.State{availability.Unknown, availability.Down} { // with other hosts, and without
+		d, states := newDiary(), new(journal.States)
+		look := func(at int, db availability.Standing, problems ...problem.Problem) {
+			other := db
+			db.Subject, other.Subject = availability.OfService("db"), availability.OfService("other")
+			for _, e := range states.Update(journal.Look{
+				Time: second(at), Standings: []availability.Standing{db, other}, Problems: problems, OnDuty: map[string]bool{"db": true},
+				Words: func(p problem.Problem) problem.Words { return p.Words("srv1", "") },
+			}) {
+				d.Add(e)
+			}
+		}
+		for _, at := range []int{100, 110, 120} {
+			look(at, availability.Standing{State: state, Vacant: true}, link)
+			look(at+3, availability.Standing{State: availability.Up})
+		}
+		wantUptime(t, d.history(), "db", upDownUnknown{991, 9, 0})
+		if text := d.history().Text(); !strings.Contains(text, "eth0 has no carrier") || strings.Contains(text, "more like it") {
+			t.Errorf("it is:\n%s", text)
+		}
+	}
+}
