@@ -14,7 +14,8 @@ import (
 
 // This file reads the states that hosts have recorded of their services, listeners and resolvers.
 
-// record is a time in which a host found a subject in one state. It ends with its daemon at the latest.
+// record is a time in which a host found a subject in one state. It ends with its daemon at the latest,
+// unless the next one goes on with it.
 type record struct {
 	span
 	subject   availability.Subject
@@ -67,6 +68,7 @@ func (t *timeline) readStates(events []*Event) (others []*Event) {
 		}
 		for _, r := range recordsOf(e) {
 			r.follow(own[r.subject])
+			r.bridgeRestart(own[r.subject])
 			own[r.subject] = append(own[r.subject], r)
 			t.records[r.subject] = append(t.records[r.subject], r)
 			t.noteTested(r)
@@ -86,6 +88,30 @@ func (r *record) follow(earlier []*record) {
 		}
 		r.from = latest(r.from, before.from)
 		before.to = earliest(before.to, r.from)
+		return
+	}
+}
+
+// bridgeRestart lets the last harm of the daemon before go on until this record, if the new one has found the same at once.
+// It calls a subject up until its first tries have failed. The outage of a service has its own rule: see [story.addHarms].
+func (r *record) bridgeRestart(earlier []*record) {
+	if !r.isHarm() || r.subject.Kind == availability.Service && r.state == availability.Down {
+		return
+	}
+	for i, before := range slices.Backward(earlier) {
+		if before.event.run == r.event.run {
+			if before.state == r.state || r.from.Sub(before.from) > lookDelay {
+				return
+			}
+			continue
+		}
+		isSame := before.isHarm() && before.state == r.state && before.event.Entry.Cause == r.event.Entry.Cause
+		if isSame && r.from.Sub(before.to) <= restartKeeps {
+			before.to, before.followed = r.from, true
+			for _, between := range earlier[i+1:] {
+				between.span = span{r.from, r.from}
+			}
+		}
 		return
 	}
 }

@@ -227,3 +227,34 @@ func TestShortLossesOfLink(t *testing.T) {
 		}
 	}
 }
+
+// A listener is down from second 100 to 160, as far as a daemon sees that stops at second 120.
+func TestRestartDuringOutageOfListener(t *testing.T) {
+	for name, c := range map[string]struct {
+		started, failed int
+		cause           problem.Code
+		want            string
+	}{
+		"it fails at once":      {121, 122, problem.NoBackend.Code, "1 outage, 60 s in total"},
+		"it works at first":     {121, 124, problem.NoBackend.Code, "2 outages"},
+		"it has another fault":  {121, 122, problem.NotListening.Code, "2 outages"},
+		"the daemon stays away": {140, 140, problem.NoBackend.Code, "2 outages"},
+	} {
+		d := newDiary()
+		fail := func(at int, code problem.Code) {
+			d.Add(journal.Entry{
+				Time: second(at), Event: journal.State, Kind: availability.Listener, Status: "down", Names: []string{"stable"},
+				Cause: cause.Cause{Code: string(code)}, Why: "it fails",
+			})
+		}
+		fail(100, problem.NoBackend.Code)
+		d.Add(journal.Entry{Time: second(120), Event: journal.Stopped})
+		d.Add(journal.Entry{Time: second(c.started), Event: journal.Started, Resumed: []string{"db"}})
+		d.note(c.started, availability.Listener, "up", "stable")
+		fail(c.failed, c.cause)
+		d.note(160, availability.Listener, "up", "stable")
+		if text := d.history().About(Subject{Kind: OfListener, Name: "stable"}).Text(); !strings.Contains(text, c.want) {
+			t.Errorf("%s: want %q in:\n%s", name, c.want, text)
+		}
+	}
+}
