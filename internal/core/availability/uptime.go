@@ -23,6 +23,8 @@ type Period struct {
 	// AfterService reports that the host which tells this served clients until From. So the outage is not older,
 	// whatever other hosts have seen.
 	AfterService bool `json:"after_service,omitempty"`
+	// TookOver is when the host which tells this began to serve, if it still does and has seen that.
+	TookOver time.Time `json:"took_over,omitzero"`
 	// OrEarlier reports that the state may have begun before From, as far as the host knows which tells this.
 	OrEarlier bool `json:"or_earlier,omitempty"`
 	// Unnoticed is by how many seconds the state may have begun after From, which is only the last good check or poll.

@@ -114,7 +114,7 @@ func (x *search) isRelapse(s availability.Standing, r subjectRecord) bool {
 func (r subjectRecord) extendAcrossHosts(s availability.Standing) availability.Standing {
 	var ended []availability.Period
 	for _, p := range r.ended {
-		ended = append(ended, p.Period)
+		ended = append(ended, r.untilTakeover(p))
 	}
 	for _, w := range r.witnessed {
 		w.To = w.To.Add(availability.Takeover - availability.HandOver) // it may have gone on untested
@@ -131,6 +131,20 @@ func (r subjectRecord) extendAcrossHosts(s availability.Standing) availability.S
 		}
 	}
 	return s
+}
+
+// newsOfTakeover is how long a host needs to record that another one serves.
+const newsOfTakeover = time.Second
+
+// untilTakeover returns an outage without the time after another host took over. One that was cut off learns of that late.
+func (r subjectRecord) untilTakeover(ended hostPeriod) availability.Period {
+	for _, next := range r.lasting {
+		known := next.TookOver.Add(newsOfTakeover)
+		if ended.State == availability.Down && next.host != ended.host && next.TookOver.After(ended.From) && known.Before(ended.To) {
+			ended.To = known
+		}
+	}
+	return ended.Period
 }
 
 // afterLastService lets no outage begin before a host has last served clients. Other hosts can miss a short

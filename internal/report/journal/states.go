@@ -489,9 +489,14 @@ func (c change) entry(look Look) Entry {
 // Lasting returns the subjects that are not up, each with the time since when it has its state.
 func (s *States) Lasting() (all []availability.Period) {
 	for subject, n := range s.latest {
-		if n.state != availability.Up {
-			all = append(all, availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService, OrEarlier: n.orEarlier, Unnoticed: n.unnoticed})
+		if n.state == availability.Up {
+			continue
 		}
+		p := availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService, OrEarlier: n.orEarlier, Unnoticed: n.unnoticed}
+		if s.servedHere[subject.Name] {
+			p.TookOver = s.tookOver[subject]
+		}
+		all = append(all, p)
 	}
 	slices.SortFunc(all, func(a, b availability.Period) int {
 		return cmp.Or(b.State.Compare(a.State), a.Subject.Compare(b.Subject))
