@@ -33,7 +33,8 @@ var ShutOut = Define[AliasDetail](Row{
 	Code: "clients-shut-out", Kind: KindDatabase, Severity: Critical, Clients: AllClients,
 	Explains: []Code{"database-mistake"}, // package dbreport has that row
 	Title:    "the database of {alias} on {host} does not listen at an address of the service", Reason: "{detail}",
-	Remedy: "Correct the settings of the server there, and restart it.",
+	Remedy:  "Correct the settings of the server there, and restart it.",
+	TryMove: true,
 })
 
 // SeeServerLog begins the remedy of a problem for which no fault has one.

@@ -139,7 +139,8 @@ var (
 	vipNotBound = problem.DefineFault[binding](problem.FaultRow{
 		Code: "redis-vip-not-bound", Title: "Redis does not listen at a virtual IP",
 		Reason: "Redis does not listen at {vip}, where clients connect",
-		Remedy: `Make sure that Redis asks for a password before you open it to the network. Then write "bind {wanted}" into {file}, and restart Redis.`,
+		Remedy: `Make sure that Redis asks for a password before you open it to the network. Then write "bind {wanted}" into {file}, and restart Redis. ` +
+			"If the file has that already, the restart is enough: it also undoes a CONFIG SET.",
 	})
 	noPassword = problem.DefineFault[namedFile](problem.FaultRow{
 		Code: "redis-no-password", Title: "the configuration of a Redis that cannot serve or follow has no password",

@@ -229,6 +229,11 @@ func (h *Host) hasBackend(listener string, failing []Backend) bool {
 	})
 }
 
+// listens reports whether a host has told that a listener has its socket.
+func (h *Host) listens(listener string) bool {
+	return h != nil && h.Untold == nil && slices.ContainsFunc(h.Facts.Listeners, func(l Listener) bool { return l.Name == listener && l.Error == "" })
+}
+
 // tellsAllListeners reports whether a host is known to have no others. One with another release may tell none.
 func (h *Host) tellsAllListeners(release string) bool {
 	return h.IsAlive() && h.Untold == nil && h.Facts.Version == release && len(h.Facts.Listeners) < MaxListeners

@@ -15,7 +15,7 @@ import (
 // This file decides which remedies advise a move.
 
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
-// for a listener of a service that has no backend, if the standbys have found one since, and likewise for a resolver.
+// for a listener of a service that lacks a backend or its port, if the standbys have that, and likewise for a resolver.
 func (x *search) adviseMoves(services []Service) {
 	faults := x.indexFaults(x.found)
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
@@ -28,7 +28,7 @@ func (x *search) adviseMoves(services []Service) {
 		switch {
 		case availability.IsOfResolver(f.Problem):
 			x.adviseOtherResolver(f, byName, harmAfter)
-		case f.Code == problem.NoBackend.Code:
+		case f.Code == problem.NoBackend.Code, f.Code == problem.NotListening.Code:
 			x.adviseOtherListener(f, byName[cmp.Or(f.Alias, f.onlyHarmedService())], faults)
 		case len(standbys) == 0 && f.TryMove && f.harms(availability.OfService(f.Alias)):
 			x.adviseDrainedHost(f, byName[f.Alias], faults)
@@ -55,28 +55,38 @@ func (f *fault) onlyHarmedService() (name string) {
 	return name
 }
 
-// adviseOtherListener offers a move to the standbys that have a backend for a listener, and no fault that stops all clients.
+// cureOfListener returns whether a host has what a listener lacks, and the words for that, which end before its name.
+func (x *search) cureOfListener(f *fault) (has func(*Host) bool, words string) {
+	listener, failing := f.Arguments["listener"], x.failingBackends(f)
+	if f.Code == problem.NotListening.Code {
+		return func(h *Host) bool { return h.listens(listener) }, "The listener has its port on "
+	}
+	return func(h *Host) bool { return h.hasBackend(listener, failing) }, "A backend passes the check of "
+}
+
+// adviseOtherListener offers a move to the standbys that have what a listener lacks, and no fault that stops all clients.
 func (x *search) adviseOtherListener(f *fault, s roster.Service, faults aliasIndex[*fault]) {
 	active := slices.IndexFunc(s.Candidates, func(c roster.Candidate) bool { return c.HasDuty() && slices.Contains(f.hosts, c.Address) })
 	if active < 0 {
 		return
 	}
 	standbys := moveTargets(s, s.Candidates[active].Address)
+	hasCure, cure := x.cureOfListener(f)
 	works := func(c roster.Candidate) bool {
-		return x.hosts[c.Address].hasBackend(f.Arguments["listener"], x.failingBackends(f)) && x.harmOn(c, s) != problem.AllClients
+		return hasCure(x.hosts[c.Address]) && x.harmOn(c, s) != problem.AllClients
 	}
 	working := slices.DeleteFunc(slices.Clone(standbys), func(c roster.Candidate) bool { return !works(c) })
 	if len(working) == 0 {
 		if name, commands, found := x.wayBack(s, s.Candidates[active].Address, faults, works); found {
-			f.offerWayOut("A backend passes the check of " + name + ", which is drained. " + commands)
+			f.offerWayOut(cure + name + ", which is drained. " + commands)
 		}
 		return
 	}
-	offer := "A backend passes the check of the standbys. To try one of them: mrkmctl move " + string(shell.Word(s.Name))
+	offer := cure + "the standbys. To try one of them: mrkmctl move " + string(shell.Word(s.Name))
 	allWork := len(working) == len(s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Standby }))
 	if next, _ := s.Next(); !allWork || x.harmOn(next, s) == problem.AllClients {
 		name := x.name(working[0].Address)
-		offer = "A backend passes the check of " + name + ". To try that host: mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name))
+		offer = cure + name + ". To try that host: mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name))
 	}
 	f.offerWayOut(offer)
 }
@@ -86,11 +96,13 @@ func (f *fault) offerWayOut(offer string) {
 	f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 }
 
-// moveAfterAnswer returns the advice of a move for a server that runs, and is not as its client check expects, or "".
+// moveAfterAnswer returns the advice of a move for a server that runs, and is not as its clients expect, or "".
 func (x *search) moveAfterAnswer(f *fault) string {
 	_, isDatabase := cmp.Or(x.hosts[f.Host], &Host{}).Facts.Standings[f.Alias]
 	answers := problem.AnswersWithError.In(f.Faults)
 	switch {
+	case f.Code == problem.ShutOut.Code:
+		return "A replica helps only if its server has other settings. " + x.moveAdvice(f)
 	case !isDatabase && (answers || problem.ListensElsewhere.In(f.Faults)):
 		return x.moveAdvice(f)
 	case isDatabase && answers && !x.hasFollowed(f): // replicas have the same users and tables

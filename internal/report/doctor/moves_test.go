@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 // TestResolverAtVirtualIP: its fault is news about the service. A move is offered only towards a resolver that is up.
@@ -173,6 +175,39 @@ func TestMoveNeedsNewerCheck(t *testing.T) {
 		advises := func(f Finding) bool { return strings.Contains(f.Remedy, "mrkmctl move shop") }
 		if slices.ContainsFunc(Assess(s.Cluster).All(), advises) != c.moves {
 			t.Errorf("%s: advice to move is %v", name, !c.moves)
+		}
+	}
+}
+
+// TestMoveAwayFromTakenPort: it is offered only towards a listener that has its own.
+func TestMoveAwayFromTakenPort(t *testing.T) {
+	const offer = "What to do: The listener has its port on the standbys. To try one of them: mrkmctl move shop"
+	for standby, moves := range map[string]bool{
+		`{"name":"front"}`: true,
+		`{"name":"front","error":"address already in use"}`: false,
+		`{"name":"other"}`: false,
+	} {
+		s := newStory(t)
+		s.read("raise web-1 not-listening listener=front alias=shop")
+		s.read(`facts web-2 {"listeners":[` + standby + `]}`)
+		s.outcome()
+		if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(advice, offer) != moves {
+			t.Errorf("%s: %s", standby, advice)
+		}
+	}
+}
+
+// TestMoveAwayFromWrongAddress: the remedy of the precise fault replaces that of its problem, and keeps the move.
+func TestMoveAwayFromWrongAddress(t *testing.T) {
+	for replica, moves := range map[string]bool{"standby": true, "unhealthy": false} {
+		s := newStory(t)
+		s.read("service db db-1:active db-2:" + replica)
+		bound := problem.Faults{{Code: "bound", Reason: "it listens at 127.0.0.1", Remedy: "Correct bind."}}
+		s.host("db-1").Facts.Problems = []problem.Problem{problem.ShutOut.With(problem.AliasDetail{Alias: "db"}).Because(bound)}
+		s.outcome()
+		advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
+		if !strings.Contains(advice, "Correct bind.") || strings.Contains(advice, "mrkmctl move db") != moves {
+			t.Errorf("%s: %s", replica, advice)
 		}
 	}
 }
