@@ -2,9 +2,11 @@ package sim_test
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
@@ -284,6 +286,22 @@ func TestDrainAwaitsClientCheck(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestDrainTowardsOtherAddress: both standbys have the same wrong vip, so the test of one passes at the other.
+func TestDrainTowardsOtherAddress(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		for _, h := range n.Hosts[1:] {
+			h.Edit(func(cfg *config.Config) {
+				cfg.Duties[0].VIPs = []config.VIP{{Prefix: netip.PrefixFrom(sim.VIP.Addr().Next(), sim.VIP.Bits())}}
+			})
+			if err := h.Reload(); err != nil {
+				n.t.Fatal(err)
+			}
+		}
+		time.Sleep(noticed)
+		wantWords(n.t, order(n.t, active, control.Order{Action: control.Drain}), "DO NOT STOP", "lacks "+sim.VIP.Addr().String())
+	})
 }
 
 // TestDrainAwaitsCloud: nobody tests until the cloud delivers the address, and that is no success.
