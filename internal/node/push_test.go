@@ -212,8 +212,8 @@ func TestReportRefused(t *testing.T) {
 			text string
 		}{
 			{"db", control.Conflict, "the health check of db has a script or command and accepts no reports; to use reports, replace it with ttl"},
-			{"plain", control.NotFound, "no health check of plain on this node"},
-			{"nobody", control.NotFound, "no health check of nobody on this node"},
+			{"plain", control.NotFound, "no health check of plain on this host"},
+			{"nobody", control.NotFound, "no health check of nobody on this host"},
 		} {
 			err := core.Report(t.Context(), c.name, true)
 			if err == nil || control.KindOf(err) != c.kind || err.Error() != c.text {

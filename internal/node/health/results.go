@@ -163,5 +163,5 @@ func (c *Checks) Report(ctx context.Context, name string, success bool) error {
 }
 
 func notFound(name string) error {
-	return control.Errorf(control.NotFound, "no health check of %s on this node", name)
+	return control.Errorf(control.NotFound, "no health check of %s on this host", name)
 }

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
@@ -73,7 +74,12 @@ func (c *Commands) Checks() []control.Check { return c.Health.All(c.Config()) }
 
 // RunCheck is `mrkmctl check`.
 func (c *Commands) RunCheck(ctx context.Context, name string) (control.CheckResult, error) {
-	return c.Health.Try(ctx, c.bare(name))
+	name = c.bare(name)
+	if d := c.Config().Duty(name); d != nil && d.ClientCheck != nil && c.Health.Get(name) == nil {
+		return control.CheckResult{}, control.Errorf(control.NotFound,
+			"no health check of %s on this host. It has a client-check, which the standbys run. To see its failures: mrkmctl why %s", name, shell.Word(name))
+	}
+	return c.Health.Try(ctx, name)
 }
 
 // Report is `mrkmctl report`: an application reports the health of an alias.

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
@@ -652,5 +653,20 @@ func TestTesterWithoutInterface(t *testing.T) {
 		}
 		c.World.SetWays(nil)
 		return active
+	})
+}
+
+// The service has no health check that `mrkmctl check` could run.
+func TestCheckCommandNamesClientCheck(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		active.Edit(func(cfg *config.Config) { cfg.HealthChecks = nil })
+		if err := active.Reload(); err != nil {
+			n.t.Fatal(err)
+		}
+		_, err := active.Core().RunCheck(n.t.Context(), sim.Service)
+		if control.KindOf(err) != control.NotFound {
+			n.t.Fatalf("got %v", err)
+		}
+		wantWords(n.t, err.Error(), "client-check", "mrkmctl why "+sim.Service)
 	})
 }
