@@ -98,3 +98,16 @@ func (s *story) isolationText(o *outage, when span) string {
 	return fmt.Sprintf("It may have lasted %s longer: %s heard no other host in that time, so nobody saw whether clients arrived",
 		exactly(when.length(s.now)), s.name(o.next.node))
 }
+
+// endsInIsolation reports whether the host that ended an outage heard none of several others then. Clients may not have reached it either.
+// That only takes the upper limit from a length, so it needs no proof that the others ran.
+func (s *story) endsInIsolation(o *outage) bool {
+	if o.next == nil {
+		return false
+	}
+	missed := map[netip.Addr]bool{}
+	for _, m := range selected(s.misses, func(m *miss) bool { return m.by == o.next.node && !m.heard && m.has(o.to) }) {
+		missed[m.node] = true
+	}
+	return len(missed) > 1 && len(missed) >= len(s.nodes)-1
+}

@@ -274,18 +274,6 @@ func (s *story) mayFollowCut(o *outage) bool {
 	return !o.next.followsSilence()
 }
 
-// endsInIsolation reports whether the host that ended an outage heard none of several others then. Clients may not have reached it either.
-func (s *story) endsInIsolation(o *outage) bool {
-	if o.next == nil {
-		return false
-	}
-	missed := map[netip.Addr]bool{}
-	for _, m := range selected(s.misses, func(m *miss) bool { return m.by == o.next.node && !m.heard && m.has(o.to) }) {
-		missed[m.node] = true
-	}
-	return len(missed) > 1 && len(missed) >= len(s.nodes)-1
-}
-
 // restart ends the tenure of the daemon before, unless this one continues it.
 func (r *replay) restart(e *Event) {
 	continues := r.servesAlways() || slices.Contains(e.Entry.Resumed, r.alias)
