@@ -56,8 +56,7 @@ func (t *timeline) stopsSeenBy(host netip.Addr) map[netip.Addr][]*miss {
 func (t *timeline) missedAll(m *miss, byNode map[netip.Addr][]*miss) span {
 	when := m.span
 	for other := range t.nodes {
-		wasOff := t.runs[other] != nil && !slices.ContainsFunc(t.runs[other], func(r *run) bool { return r.touches(when) })
-		if other == m.by || other == m.node || wasOff {
+		if other == m.by || other == m.node || t.wasOff(other, m.by, when) {
 			continue
 		}
 		too := last(byNode[other], func(o *miss) bool { return o.touches(when) })
@@ -67,6 +66,17 @@ func (t *timeline) missedAll(m *miss, byNode map[netip.Addr][]*miss) span {
 		when = when.within(too.span)
 	}
 	return when
+}
+
+// wasOff reports whether the journal of a host has no daemon in a span. If it begins later, the host
+// may have been installed anew, so a witness must not have met it before.
+func (t *timeline) wasOff(host, witness netip.Addr, when span) bool {
+	runs := t.runs[host]
+	if runs == nil || !t.isWhole(host, when.from) || slices.ContainsFunc(runs, func(r *run) bool { return r.touches(when) }) {
+		return false
+	}
+	isMeeting := func(e *Event) bool { return e.Node == witness && e.Entry.Peer == host }
+	return runs[0].from.Before(when.from) || !slices.ContainsFunc(during(t.events[""], span{to: when.to}), isMeeting)
 }
 
 // wasAtWork reports whether nothing in the journal of a host explains its silence: the same daemon is

@@ -29,7 +29,7 @@ func TestAllHostsAreIsolated(t *testing.T) {
 	}
 }
 
-// The next host has heard the third one all the time, whose journal is missing now.
+// The next host has heard the third one all the time, whose journal is missing now, and then begins anew.
 func TestFailoverIsNoIsolation(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
 		cut := n.inject(switchFault, active)
@@ -37,6 +37,10 @@ func TestFailoverIsNoIsolation(t *testing.T) {
 		n.repair(cut)
 		time.Sleep(10 * time.Second)
 		n.inject(daemonStop, n.Hosts[2])
+		wantWords(n.t, n.historyOn(n.Hosts[1]), "1 outage", "!heard no other host", "!state is unknown")
+		n.Hosts[2].WipeDisk()
+		n.Hosts[2].Start()
+		time.Sleep(20 * time.Second)
 		wantWords(n.t, n.historyOn(n.Hosts[1]), "1 outage", "!heard no other host", "!state is unknown")
 	})
 }
