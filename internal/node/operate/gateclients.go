@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"murakumo/internal/cluster/call"
-	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/shell"
 	"murakumo/internal/node/clientcheck"
 	"murakumo/internal/report/control"
@@ -64,9 +63,7 @@ func (c *Commands) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
 	aliasesOn := map[netip.Addr][]string{}
 	for _, alias := range c.ProvenChecks() {
 		for _, active := range c.service(alias).Select(isActive) {
-			if vip := c.testedVIPLacking(alias, active); vip.IsValid() {
-				all = append(all, unconfirmed{alias: alias, active: active.Address, failure: fmt.Sprintf("the key vip of that host lacks %v", vip)})
-			} else if !active.Own && c.Peers.ServesRequests(active.Address) {
+			if !active.Own && c.Peers.ServesRequests(active.Address) {
 				aliasesOn[active.Address] = append(aliasesOn[active.Address], alias)
 			}
 		}
@@ -84,18 +81,4 @@ func (c *Commands) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
 		}
 	}
 	return all
-}
-
-// testedVIPLacking returns the virtual IP that this host tests, if it publishes that one and the active host does not.
-// Standbys with the same mistake pass their tests at another address, to which no client goes.
-func (c *Commands) testedVIPLacking(alias string, active roster.Candidate) netip.Addr {
-	d := c.Config().Duty(alias)
-	if d == nil || len(d.VIPs) == 0 { // a reload has just changed it
-		return netip.Addr{}
-	}
-	own, _ := c.service(alias).Candidate(c.View().Self())
-	if vip := d.VIPs[0].Prefix.Addr(); slices.Contains(own.Addresses, vip) && !slices.Contains(active.Addresses, vip) {
-		return vip
-	}
-	return netip.Addr{}
 }

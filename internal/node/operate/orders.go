@@ -169,7 +169,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 	case control.Drain:
 		steps, err := c.drainNode(ctx, o, user, details)
 		if err == nil && o.Alias == "" {
-			steps = c.refuseStop(ctx, append(steps, c.confirmByClients(ctx)...))
+			steps = c.refuseStop(ctx, slices.Concat(steps, c.refuseLostVIPs(), c.confirmByClients(ctx)))
 		}
 		return steps, err
 	case control.Undrain:

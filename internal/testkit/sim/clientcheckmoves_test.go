@@ -288,7 +288,7 @@ func TestDrainAwaitsClientCheck(t *testing.T) {
 	}
 }
 
-// TestDrainTowardsOtherAddress: both standbys have the same wrong vip, so the test of one passes at the other.
+// TestDrainTowardsOtherAddress: both standbys have the same wrong vip. A dry run says so before any test can.
 func TestDrainTowardsOtherAddress(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
 		for _, h := range n.Hosts[1:] {
@@ -300,7 +300,10 @@ func TestDrainTowardsOtherAddress(t *testing.T) {
 			}
 		}
 		time.Sleep(noticed)
-		wantWords(n.t, order(n.t, active, control.Order{Action: control.Drain}), "DO NOT STOP", "lacks "+sim.VIP.Addr().String())
+		refusal := "DO NOT STOP THIS HOST: mysql-server has the virtual IP " + sim.VIP.Addr().String()
+		for _, dryRun := range []bool{true, false} {
+			wantWords(n.t, order(n.t, active, control.Order{Action: control.Drain, DryRun: dryRun}), refusal, "not in that of server-02")
+		}
 	})
 }
 
