@@ -229,9 +229,16 @@ func (h *Host) hasBackend(listener string, failing []Backend) bool {
 	})
 }
 
-// listens reports whether a host has told that a listener has its socket.
-func (h *Host) listens(listener string) bool {
-	return h != nil && h.Untold == nil && slices.ContainsFunc(h.Facts.Listeners, func(l Listener) bool { return l.Name == listener && l.Error == "" })
+// wouldListen reports whether a host has told of a listener like that of another one, which has its socket or only waits for its address.
+func (h *Host) wouldListen(like Listener) bool {
+	return h != nil && h.Untold == nil && slices.ContainsFunc(h.Facts.Listeners, func(l Listener) bool {
+		return l.Name == like.Name && l.isAt(like) && l.LacksAtMostAddress()
+	})
+}
+
+// LacksAtMostAddress reports whether a listener has no error, or only that of each standby at a virtual IP.
+func (l Listener) LacksAtMostAddress() bool {
+	return l.Error == "" || strings.HasSuffix(l.Error, syscall.EADDRNOTAVAIL.Error())
 }
 
 // tellsAllListeners reports whether a host is known to have no others. One with another release may tell none.

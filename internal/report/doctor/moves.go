@@ -36,7 +36,7 @@ func (x *search) adviseMoves(services []Service) {
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
 			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
-			f.Besides = strings.TrimSpace(f.Besides + " " + x.moveAfterAnswer(f))
+			f.Besides = strings.TrimSpace(f.Besides + " " + x.moveBesideFault(f))
 		}
 	}
 }
@@ -56,10 +56,12 @@ func (f *fault) onlyHarmedService() (name string) {
 }
 
 // cureOfListener returns whether a host has what a listener lacks, and the words for that, which end before its name.
-func (x *search) cureOfListener(f *fault) (has func(*Host) bool, words string) {
+func (x *search) cureOfListener(f *fault, active netip.Addr) (has func(*Host) bool, words string) {
 	listener, failing := f.Arguments["listener"], x.failingBackends(f)
 	if f.Code == problem.NotListening.Code {
-		return func(h *Host) bool { return h.listens(listener) }, "The listener has its port on "
+		return func(h *Host) bool {
+			return slices.ContainsFunc(x.hosts[active].Facts.Listeners, func(l Listener) bool { return l.Name == listener && h.wouldListen(l) })
+		}, "This fault is not known on "
 	}
 	return func(h *Host) bool { return h.hasBackend(listener, failing) }, "A backend passes the check of "
 }
@@ -71,7 +73,7 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service, faults aliasInd
 		return
 	}
 	standbys := moveTargets(s, s.Candidates[active].Address)
-	hasCure, cure := x.cureOfListener(f)
+	hasCure, cure := x.cureOfListener(f, s.Candidates[active].Address)
 	works := func(c roster.Candidate) bool {
 		return hasCure(x.hosts[c.Address]) && x.harmOn(c, s) != problem.AllClients
 	}
@@ -96,8 +98,8 @@ func (f *fault) offerWayOut(offer string) {
 	f.Remedy, f.Besides, f.endsOutage = offer+". "+f.Remedy, offer, true
 }
 
-// moveAfterAnswer returns the advice of a move for a server that runs, and is not as its clients expect, or "".
-func (x *search) moveAfterAnswer(f *fault) string {
+// moveBesideFault returns the advice of a move for a server that runs, and is not as its clients expect, or "".
+func (x *search) moveBesideFault(f *fault) string {
 	_, isDatabase := cmp.Or(x.hosts[f.Host], &Host{}).Facts.Standings[f.Alias]
 	answers := problem.AnswersWithError.In(f.Faults)
 	switch {

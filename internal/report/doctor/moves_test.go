@@ -179,17 +179,20 @@ func TestMoveNeedsNewerCheck(t *testing.T) {
 	}
 }
 
-// TestMoveAwayFromTakenPort: it is offered only towards a listener that has its own.
+// TestMoveAwayFromTakenPort: it is offered only towards a listener at the same address that has no such error.
 func TestMoveAwayFromTakenPort(t *testing.T) {
-	const offer = "What to do: The listener has its port on the standbys. To try one of them: mrkmctl move shop"
+	const offer = "What to do: This fault is not known on the standbys. To try one of them: mrkmctl move shop"
+	const front = `"name":"front","listen":"10.0.0.100:80"`
 	for standby, moves := range map[string]bool{
-		`{"name":"front"}`: true,
-		`{"name":"front","error":"address already in use"}`: false,
-		`{"name":"other"}`: false,
+		front: true,
+		front + `,"error":"bind: cannot assign requested address"`: true,
+		front + `,"error":"bind: address already in use"`:          false,
+		`"name":"front","listen":"127.0.0.1:80"`:                   false,
 	} {
 		s := newStory(t)
 		s.read("raise web-1 not-listening listener=front alias=shop")
-		s.read(`facts web-2 {"listeners":[` + standby + `]}`)
+		s.read(`facts web-1 {"listeners":[{` + front + `}]}`)
+		s.read(`facts web-2 {"listeners":[{` + standby + `}]}`)
 		s.outcome()
 		if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(advice, offer) != moves {
 			t.Errorf("%s: %s", standby, advice)

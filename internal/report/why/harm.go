@@ -109,7 +109,7 @@ func (r *record) continues(before *record) bool {
 		return false
 	}
 	isHandedOver := before.event.Node != r.event.Node && r.from.Sub(before.to).Abs() <= availability.HandOver
-	return isHandedOver || before.to.Equal(r.from)
+	return isHandedOver || r.resumes == before.event || before.to.Equal(r.from)
 }
 
 func (r *record) belongsTo(g *harmGroup) bool {

@@ -22,7 +22,8 @@ type record struct {
 	state     availability.State
 	withdrawn bool   // the host no longer had the subject
 	event     *Event // that began it
-	followed  bool   // its daemon recorded the next state
+	followed  bool   // the next record says when it ended
+	resumes   *Event // with which the daemon before had recorded the same harm; nil: none
 	told      bool   // an incident has it
 }
 
@@ -88,30 +89,6 @@ func (r *record) follow(earlier []*record) {
 		}
 		r.from = latest(r.from, before.from)
 		before.to = earliest(before.to, r.from)
-		return
-	}
-}
-
-// bridgeRestart lets the last harm of the daemon before go on until this record, if the new one has found the same at once.
-// It calls a subject up until its first tries have failed. The outage of a service has its own rule: see [story.addHarms].
-func (r *record) bridgeRestart(earlier []*record) {
-	if !r.isHarm() || r.subject.Kind == availability.Service && r.state == availability.Down {
-		return
-	}
-	for i, before := range slices.Backward(earlier) {
-		if before.event.run == r.event.run {
-			if before.state == r.state || r.from.Sub(before.from) > lookDelay {
-				return
-			}
-			continue
-		}
-		isSame := before.isHarm() && before.state == r.state && before.event.Entry.Cause == r.event.Entry.Cause
-		if isSame && r.from.Sub(before.to) <= restartKeeps {
-			before.to, before.followed = r.from, true
-			for _, between := range earlier[i+1:] {
-				between.span = span{r.from, r.from}
-			}
-		}
 		return
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -249,7 +248,7 @@ func awaitedService(a doctor.Assessment, host netip.Addr, l doctor.Listener) str
 // listenerState returns what a listener does. awaited is the service whose virtual IP it lacks, or "".
 func listenerState(l doctor.Listener, awaited string) string {
 	switch {
-	case awaited != "" && (l.Error == "" || strings.HasSuffix(l.Error, syscall.EADDRNOTAVAIL.Error())):
+	case awaited != "" && l.LacksAtMostAddress():
 		return fmt.Sprintf("waits for %v, the virtual IP of %s", l.Listen.Addr(), awaited)
 	case l.Error != "":
 		return "does not listen: " + l.Error

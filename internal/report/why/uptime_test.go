@@ -258,3 +258,18 @@ func TestRestartDuringOutageOfListener(t *testing.T) {
 		}
 	}
 }
+
+// The fault is one, but the time without a daemon is no uptime.
+func TestRestartWhileResolverIsDegraded(t *testing.T) {
+	d := newDiary()
+	d.note(100, availability.Resolver, "degraded", "dns")
+	d.Add(journal.Entry{Time: second(120), Event: journal.Stopped})
+	d.Add(journal.Entry{Time: second(123), Event: journal.Started, Resumed: []string{"db"}})
+	d.note(123, availability.Resolver, "up", "dns")
+	d.note(124, availability.Resolver, "degraded", "dns")
+	d.note(160, availability.Resolver, "up", "dns")
+	wantUptime(t, d.history(), "dns", upDownUnknown{940, 0, 4})
+	if text := d.history().Text(); !strings.Contains(text, "DNS on srv1 was degraded for 60 s") {
+		t.Errorf("it is:\n%s", text)
+	}
+}

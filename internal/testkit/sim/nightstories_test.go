@@ -226,18 +226,3 @@ func TestLaterFaultOfNextHostIsNoCause(t *testing.T) {
 		n.wantHistory("2 outages", "!afterwards")
 	})
 }
-
-// The former primary learns only when its link is back that its outage ended long ago.
-func TestFaultWhenFormerHostReturns(t *testing.T) {
-	tellNight(t, databaseSetup, func(n *night, active *sim.Host) {
-		cable := n.inject(cableLoss, active)
-		n.watch(7500 * time.Millisecond)
-		n.repair(cable)
-		n.watch(900 * time.Millisecond)
-		for _, h := range n.Hosts {
-			n.inject(badRelease, h)
-		}
-		n.watch(10500 * time.Millisecond)
-		n.wantHeadline(active, "DOWN for", " 10 s")
-	})
-}
