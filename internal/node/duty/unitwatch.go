@@ -227,9 +227,16 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 // hasEnded is the manner of a unit that is down, and that systemd neither starts nor stops.
 const hasEnded = "ended"
 
+// startsAgain is its manner once the start after its death has lasted for slowStart.
+const startsAgain, slowStart = "starts again", 5 * time.Second
+
 // harm returns why clients may get nothing from the units; zero: they work. The caller holds mu.
 func (u *units) harm() problem.Problem {
 	switch {
+	case u.lives.IsDown() && u.starting != nil && time.Since(u.starting.Since) >= slowStart:
+		death := u.withLastLine(u.lives.Death())
+		death.Detail += "; " + u.starting.Unit + " is still starting, and no standby takes over during a start"
+		return problem.UnitBusy.With(death).InManner(startsAgain)
 	case u.lives.IsDown():
 		return problem.UnitDown.With(u.withLastLine(u.lives.Death())).InManner(hasEnded)
 	case u.down != nil && !u.isListed(u.down.Unit):

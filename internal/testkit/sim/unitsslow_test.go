@@ -40,3 +40,14 @@ func TestUnitsStopOrderIsRetried(t *testing.T) {
 		return c.Hosts[1]
 	})
 }
+
+// Most of this outage is the start, beside two ready standbys.
+func TestSlowStartAfterDeath(t *testing.T) {
+	tellNight(t, unitsSetup, func(n *night, active *sim.Host) {
+		active.EditUnit("server", func(u *sim.Unit) { kill(u); u.StartTakes = 25 * time.Second })
+		time.Sleep(15 * time.Second)
+		wantInWhy(n.t, n.Hosts[1], "server is still starting", "mrkmctl move "+sim.Service)
+		time.Sleep(30 * time.Second)
+		wantWords(n.t, n.historyOn(n.Hosts[1]), "1 outage", "no standby takes over during a start")
+	})
+}
