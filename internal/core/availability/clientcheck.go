@@ -58,6 +58,10 @@ type ClientCheck struct {
 	UnitDown bool
 	// Unfinished reports that the host is still taking over. It does not claim to serve, so it agrees with a single tester that fails.
 	Unfinished bool
+	// HasWarned reports that the judgement before had the warning about glitches.
+	HasWarned bool
+	// HasLoneGlitch reports that a glitch which still counts has changed no state, so that the journal lacks it.
+	HasLoneGlitch bool
 	// Unbound is why nothing listens at the tested port of the active host, if that host can prove it.
 	Unbound problem.Faults
 }

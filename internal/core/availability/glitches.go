@@ -32,17 +32,19 @@ func (g *Glitches) recent(now time.Time) []time.Time {
 }
 
 // glitches returns a warning if the tests have more of them than one hiccup of the service and one lost packet
-// explain. Fewer are information, unless the tests have another problem, which says more.
+// explain. It stays until none counts. Fewer are information, unless the tests have another problem, which says more.
 func (c ClientCheck) glitches(tests []Test, hasOtherProblem bool) []problem.Problem {
 	count, failure := 0, ""
 	for _, t := range selectTests(tests, func(t Test) bool { return t.Glitches > 0 }) {
 		count, failure = count+t.Glitches, t.GlitchError
 	}
 	switch arguments := c.arguments(Test{Error: failure}, nil); {
-	case count > len(tests)+1:
+	case count > len(tests)+1, count > 0 && c.HasWarned:
 		return []problem.Problem{problem.FailsAtTimes.With(arguments)}
 	case count > 0 && !hasOtherProblem:
-		return []problem.Problem{problem.FailedLately.With(arguments)}
+		p := problem.FailedLately.With(arguments)
+		p.Journaled = !c.HasLoneGlitch
+		return []problem.Problem{p}
 	}
 	return nil
 }

@@ -36,6 +36,8 @@ type watch struct {
 	failed time.Time
 	// replied is when a tester last had a result, or the watch began.
 	replied time.Time
+	// loneGlitch is when a tester last told of a failure that was over before it became a verdict.
+	loneGlitch time.Time
 	// neverFailed reports that all tests succeeded when the watch before ended, and that none has failed since.
 	neverFailed bool
 	// wasDown is [availability.ClientCheck.WasDownHere].
@@ -91,6 +93,9 @@ func (w *watch) note(tester netip.Addr, r reply) {
 	} else if !r.at.After(r.due) {
 		delete(w.refused, tester)
 	}
+	if before, hasReplied := w.replies[tester]; hasReplied && r.Glitches > before.Glitches && r.at.Sub(w.confirmed) > verdictOutlasts {
+		w.loneGlitch = r.at
+	}
 	if hasResult := r.result != (result{}); hasResult {
 		w.replies[tester], w.replied = r, r.at
 	}
@@ -121,6 +126,8 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
 	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address(), RunsProgram: c.duty.ClientCheck.RunsProgram()}
 	tested.Unbound, tested.Unfinished = in.unbound, w.expected == unfinished
+	tested.HasWarned = slices.ContainsFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.FailsAtTimes.Code })
+	tested.HasLoneGlitch = now.Sub(w.loneGlitch) < availability.GlitchWindow
 	if !m.verdict.ByActive && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.verdict.State
 	}
