@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -114,6 +115,10 @@ func TestPushCheck(t *testing.T) {
 		expect(false, "after two ttls of silence")
 		if len(log.Lines(`health condition changed: web: unhealthy`)) == 0 || len(log.Lines("no report for 30s")) == 0 {
 			t.Errorf("the log does not say why: %s", log)
+		}
+
+		if advice := strings.Join(core.Assess(t.Context()).Verdict().Explanation(), "\n"); !strings.Contains(advice, "within each ttl") {
+			t.Errorf("the advice lacks the reports: %s", advice)
 		}
 
 		// Reports of success count.

@@ -67,6 +67,9 @@ var (
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",
 	})
+	ReportsFail = CheckFails.If("the check has a ttl", Row{
+		Remedy: "Repair the service on {host}, or the program there that has to report its health within each ttl.",
+	})
 	CheckRecovers = CheckFails.If("the check has just passed again", Row{
 		Remedy: "It has just passed again, and has to pass as often in a row as the key healthy says. If it fails in between, repair the service on {host}.",
 	})
@@ -161,7 +164,7 @@ var (
 		Title:  "clients of {alias} still go to {host}, which no longer has {address}",
 		Reason: "the machine with the MAC address {mac} sends their packets there, and not to {peers}",
 		Remedy: "Clear the ARP or NDP entry for {address} on that machine, which may be a router, and let it accept gratuitous ARP. " +
-			"Or run mrkmctl move {alias} {host} to move back.",
+			"Or run mrkmctl move {alias} {host} to move back. If that host is drained, undrain it first.",
 	})
 	// FormerVIP harms clients while their packets arrive. After that, nothing shows whether they still try.
 	FormerVIP = Define[FormerAddress](Row{

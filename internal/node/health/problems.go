@@ -38,6 +38,8 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 				row = problem.ReadsLag
 			} else if last.Result == "good" && h.Rule.Rise > 1 {
 				row = problem.CheckRecovers
+			} else if h.TTL > 0 {
+				row = problem.ReportsFail
 			}
 			all = append(all, row.With(failure).Because(last.Faults))
 		}
