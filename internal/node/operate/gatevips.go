@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
 )
 
@@ -13,6 +14,9 @@ func (c *Commands) refuseLostVIPs() (refusals []control.Step) {
 	for _, alias := range c.ProvenChecks() {
 		s := c.service(alias)
 		own, _ := s.Candidate(c.View().Self())
+		if !hasServedLast(s, own) {
+			continue
+		}
 		others := s.Select(isActive)
 		if next, found := s.Standby(); found && own.HasDuty() { // as in a dry run
 			others = append(others, next)
@@ -28,4 +32,10 @@ func (c *Commands) refuseLostVIPs() (refusals []control.Step) {
 		}
 	}
 	return refusals
+}
+
+// hasServedLast reports whether a host is active, or was before the present one. Clients know no address of any other standby.
+func hasServedLast(s roster.Service, host roster.Candidate) bool {
+	later := s.Select(func(c roster.Candidate) bool { return c.Activation > host.Activation })
+	return host.Activation > 0 && len(later) <= 1
 }

@@ -300,6 +300,7 @@ func TestDrainTowardsOtherAddress(t *testing.T) {
 			}
 		}
 		time.Sleep(noticed)
+		wantWords(n.t, order(n.t, n.Hosts[2], control.Order{Action: control.Drain, DryRun: true}), "!has the virtual IP")
 		refusal := "DO NOT STOP THIS HOST: mysql-server has the virtual IP " + sim.VIP.Addr().String()
 		for _, dryRun := range []bool{true, false} {
 			wantWords(n.t, order(n.t, active, control.Order{Action: control.Drain, DryRun: dryRun}), refusal, "not in that of server-02")
