@@ -229,14 +229,16 @@ func (h *Host) hasBackend(listener string, failing []Backend) bool {
 	})
 }
 
-// wouldListen reports whether a host has told of a listener like that of another one, which has its socket or only waits for its address.
+// wouldListen reports whether a host has told of a listener like that of another one, which has its socket. One that waits
+// for its address counts only beside a taken port: the kernel has not tested its right to bind.
 func (h *Host) wouldListen(like Listener) bool {
 	return h != nil && h.Untold == nil && slices.ContainsFunc(h.Facts.Listeners, func(l Listener) bool {
-		return l.Name == like.Name && l.isAt(like) && l.LacksAtMostAddress()
+		mayBind := l.Error == "" || l.LacksAtMostAddress() && strings.HasSuffix(like.Error, syscall.EADDRINUSE.Error())
+		return l.Name == like.Name && (l.isAt(like) || len(l.TestedBy) > 0) && mayBind
 	})
 }
 
-// LacksAtMostAddress reports whether a listener has no error, or only that of each standby at a virtual IP.
+// LacksAtMostAddress reports whether a listener has no error, or only that its host lacks the address, as a standby does a virtual IP.
 func (l Listener) LacksAtMostAddress() bool {
 	return l.Error == "" || strings.HasSuffix(l.Error, syscall.EADDRNOTAVAIL.Error())
 }

@@ -191,7 +191,7 @@ func TestMoveAwayFromTakenPort(t *testing.T) {
 	} {
 		s := newStory(t)
 		s.read("raise web-1 not-listening listener=front alias=shop")
-		s.read(`facts web-1 {"listeners":[{` + front + `}]}`)
+		s.read(`facts web-1 {"listeners":[{` + front + `,"error":"bind: address already in use"}]}`)
 		s.read(`facts web-2 {"listeners":[{` + standby + `}]}`)
 		s.outcome()
 		if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(advice, offer) != moves {
