@@ -43,7 +43,7 @@ func (c ClientCheck) glitches(tests []Test, hasOtherProblem bool) []problem.Prob
 		return []problem.Problem{problem.FailsAtTimes.With(arguments)}
 	case count > 0 && !hasOtherProblem:
 		p := problem.FailedLately.With(arguments)
-		p.Journaled = !c.HasLoneGlitch
+		p.Journaled = !c.HasLoneGlitch // the journal has the others already, as states
 		return []problem.Problem{p}
 	}
 	return nil

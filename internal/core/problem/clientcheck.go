@@ -9,6 +9,9 @@ import (
 // effect: the fault can be that of a tester, or of a network that all hosts share.
 // No text names an address. A check can test any virtual IP of its service, and only its error says which one failed.
 
+// HasFailedLately ends the title of [FailedLately]. The history has other words for it.
+const HasFailedLately = "has failed within the last 30 s"
+
 const readProgram = "If the program reports an error of the service, correct that. If it could not connect, look whether the service hangs or does not listen at the tested address, "
 
 var (
@@ -46,7 +49,7 @@ var (
 	// It gets an entry of its own only for a failure that has changed no state.
 	FailedLately = Define[Tests](Row{
 		Code: "failed-lately", Kind: KindService, Severity: Info, Journaled: true, MayHarm: true, EndsLate: true, NotedAtOnce: true,
-		Title: "the client-check of {alias} has failed within the last 30 s", Reason: "{detail}",
+		Title: "the client-check of {alias} " + HasFailedLately, Reason: "{detail}",
 		Remedy: "A later test has succeeded. If you do not know the reason, look for that error in the log of the service on {host}, or on the host before it. " +
 			"A share of its requests may fail.",
 	})

@@ -93,7 +93,8 @@ func (w *watch) note(tester netip.Addr, r reply) {
 	} else if !r.at.After(r.due) {
 		delete(w.refused, tester)
 	}
-	if before, hasReplied := w.replies[tester]; hasReplied && r.Glitches > before.Glitches && r.at.Sub(w.confirmed) > verdictOutlasts {
+	endsVerdict := r.at.Sub(w.confirmed) <= verdictOutlasts // a tester counts each outage as a glitch, too, when it is over
+	if before, hasReplied := w.replies[tester]; hasReplied && r.Glitches > before.Glitches && !endsVerdict {
 		w.loneGlitch = r.at
 	}
 	if hasResult := r.result != (result{}); hasResult {
@@ -177,7 +178,7 @@ func (w *watch) failures(tested availability.ClientCheck, now time.Time) []probl
 	for i, p := range found {
 		found[i].Since = w.beginning(p)
 		if p.Harm() != problem.Harmless && !isUntested(p) {
-			w.confirmed = now
+			w.confirmed, w.loneGlitch = now, time.Time{}
 		}
 	}
 	return found

@@ -227,8 +227,11 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 // hasEnded is the manner of a unit that is down, and that systemd neither starts nor stops.
 const hasEnded = "ended"
 
-// startsAgain is its manner once the start after its death has lasted for slowStart.
-const startsAgain, slowStart = "starts again", 5 * time.Second
+// startsAgain is its manner during a slow start after its death.
+const startsAgain = "starts again"
+
+// slowStart is how long such a start has to last until it is a cause of the outage.
+const slowStart = 5 * time.Second
 
 // harm returns why clients may get nothing from the units; zero: they work. The caller holds mu.
 func (u *units) harm() problem.Problem {

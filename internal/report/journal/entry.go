@@ -257,6 +257,8 @@ func (e Entry) topic() string {
 		return statics
 	case e.Event == Missed:
 		return silences
+	case e.IsGlitch():
+		return e.Alias + glitches
 	case e.Alias != "":
 		return e.Alias
 	case e.Peer.IsValid():
@@ -264,6 +266,12 @@ func (e Entry) topic() string {
 	}
 	return node
 }
+
+// IsGlitch reports whether the entry is about single failures of a client check.
+func (e Entry) IsGlitch() bool { return e.Cause.Code == string(problem.FailedLately.Code) }
+
+// glitches ends the topic that each alias has for them. On a lossy network, they would push its outages out.
+const glitches = " glitches"
 
 // The topics without an alias. No alias has such a name.
 const (

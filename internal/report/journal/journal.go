@@ -24,6 +24,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -204,7 +205,7 @@ func latest(topics map[string][]line, n int) []Entry {
 
 // isAbout reports whether the entries of a topic belong to the story of an alias; "" is every one.
 func isAbout(topic, alias string) bool {
-	return alias == "" || topic == alias || topic == node || topic == peers || topic == states || topic == silences
+	return alias == "" || strings.TrimSuffix(topic, glitches) == alias || topic == node || topic == peers || topic == states || topic == silences
 }
 
 // Entries returns the entries about an alias and those about nodes, the oldest first. Without an
@@ -213,7 +214,7 @@ func (j *Journal) Entries(alias string) []Entry {
 	return decode(j.lines(func(topic string) bool { return isAbout(topic, alias) }))
 }
 
-// Recent returns the latest n entries other than [State] and [Missed], the oldest first. Before them comes the latest takeover of each other alias: a page
+// Recent returns the latest n entries other than [State], [Missed] and glitches, the oldest first. Before them comes the latest takeover of each other alias: a page
 // shows since when a host is active, however much happened elsewhere. The entry after that gap is Cut.
 // Of the entries [StillUnhealthy], each alias has only its latest.
 func (j *Journal) Recent(n int) []Entry {
@@ -222,6 +223,7 @@ func (j *Journal) Recent(n int) []Entry {
 	j.mu.Unlock() // each scrape of another host leads here, and Add does not wait for the search
 	delete(topics, states)
 	delete(topics, silences)
+	maps.DeleteFunc(topics, func(topic string, _ []line) bool { return strings.HasSuffix(topic, glitches) })
 	var all, takeovers []line
 	total := 0
 	for _, lines := range topics {

@@ -3,6 +3,7 @@ package journal
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"murakumo/internal/core/availability"
 )
@@ -36,7 +37,7 @@ func shorten(topics map[string][]line) (count, size int) {
 	case largest == states:
 		rest[0] = rest[0].marked(gap)
 		rest = append(inForce(lines[:half], half/2), rest...)
-	case largest == statics, largest == silences: // a hosts file that changes all day, or a bad link, leaves no gap in the story of anything else
+	case largest == statics, largest == silences, strings.HasSuffix(largest, glitches): // a hosts file that changes all day, or a bad link, leaves no gap in the story of anything else
 	default:
 		rest[0] = rest[0].marked(cut)
 	}

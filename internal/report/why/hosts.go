@@ -232,7 +232,9 @@ func troubleIncident(p *trouble, stories []*story) *Incident {
 	if p.Alias != "" {
 		in.Aliases = []string{p.Alias}
 	}
-	if p.again != "" {
+	if in.isGlitch() { // it was over when it was noticed
+		in.Title = strings.Replace(in.Title, problem.HasFailedLately, "failed for a moment", 1)
+	} else if p.again != "" {
 		in.Again = []string{p.again}
 	}
 	serves := func(host netip.Addr) bool { return served(stories, p.Alias, host, p.from) }

@@ -22,6 +22,11 @@ func noteGlitches(all []*Incident, troubles []*trouble) {
 	}
 }
 
+// isGlitch reports whether an incident has only single failures of a client check. Any long history has some.
+func (i *Incident) isGlitch() bool {
+	return len(i.Events) > 0 && !slices.ContainsFunc(i.Events, func(e Event) bool { return !e.Entry.IsGlitch() })
+}
+
 // hasGlitches reports whether the client check of the service failed now and then in a time.
 func (s *story) hasGlitches(when span) bool {
 	return slices.ContainsFunc(troublesOf(s.timeline.events[s.alias]), func(p *trouble) bool { return p.isGlitchIn([]string{s.alias}, when) })

@@ -119,7 +119,8 @@ func writeEvents(b *strings.Builder, events []Event, withAlias bool, clock func(
 func causesInLine(in Incident) string {
 	text, others := in.Causes[0], len(in.Causes)-1
 	if in.Lasting > 0 && in.Lasting < len(in.Causes) {
-		text, others = withoutStop(text)+"; for most of the time, "+in.Causes[in.Lasting], others-1
+		text = withoutStop(text) + "; "
+		text, others = text+"for most of the time, "+strings.TrimPrefix(in.Causes[in.Lasting], text), others-1
 	}
 	if isHarm := in.Out > 0 || in.Degraded > 0; !isHarm || others == 0 {
 		return text

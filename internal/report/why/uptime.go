@@ -142,7 +142,7 @@ func (h History) uptimeLine() string {
 		return ""
 	}
 	lowest := slices.MinFunc(known, func(a, b Uptime) int { return cmp.Compare(*a.Percent, *b.Percent) })
-	isUnsure := h.Related != nil || slices.ContainsFunc(h.Incidents, func(i Incident) bool { return i.Unsure || i.Halted > 0 })
+	isUnsure := h.Related != nil || slices.ContainsFunc(h.Incidents, func(i Incident) bool { return i.Unsure && !i.isGlitch() || i.Halted > 0 })
 	if isUnsure && *lowest.Percent == 100 {
 		return "" // it would deny what may have been an outage
 	}
@@ -155,6 +155,9 @@ func (h History) uptimeLine() string {
 	}
 	if unknown := seconds(lowest.Unknown); unknown >= time.Second {
 		text += fmt.Sprintf(", without %s in which the state is unknown", exactly(unknown))
+	}
+	if slices.ContainsFunc(h.Incidents, func(i Incident) bool { return i.isGlitch() }) {
+		text += ". That leaves out the single failures below"
 	}
 	return text + ".\n"
 }

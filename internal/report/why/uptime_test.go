@@ -273,3 +273,15 @@ func TestRestartWhileResolverIsDegraded(t *testing.T) {
 		t.Errorf("it is:\n%s", text)
 	}
 }
+
+func TestOutageOutlastsGlitches(t *testing.T) {
+	d := newDiary()
+	d.note(100, availability.Service, "down", "db")
+	d.note(120, availability.Service, "up", "db")
+	glitch := cause.Cause{Code: string(problem.FailedLately.Code)}
+	for at := 200; at < 800; at += 2 {
+		d.Add(journal.Entry{Time: second(at), Event: journal.Trouble, Alias: "db", Cause: glitch})
+		d.Add(journal.Entry{Time: second(at + 1), Event: journal.Over, Alias: "db", Cause: glitch})
+	}
+	wantUptime(t, d.history(), "db", upDownUnknown{980, 20, 0})
+}

@@ -21,13 +21,21 @@ func loseTest(c *sim.Cluster) {
 	<-lost
 }
 
-// One failed test stands for all clients of that second.
+// One failed test stands for all clients of that second. Failures that change the state are not told twice.
 func TestHistoryHasSingleFailure(t *testing.T) {
 	oneActiveOf(t, 2, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		begin := time.Now()
 		loseTest(c)
 		time.Sleep(time.Minute)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "access denied", "!100 %")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "failed for a moment: access denied", "leaves out the single failures")
+
+		loseTest(c)
+		time.Sleep(10 * time.Second)
+		blockAt(c, c.Hosts[0], sim.Refused)
+		time.Sleep(8 * time.Second)
+		c.World.SetWays(nil)
+		time.Sleep(time.Minute)
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "was degraded", "!for a moment: connection refused")
 		return c.Hosts[0]
 	})
 }
