@@ -22,7 +22,7 @@ var mysqlFull = []uint16{1040, 1203, 1226}
 // mysqlCheck logs in and pings the server. A tester runs a statement instead: a server answers the ping
 // also of a client that may do nothing else.
 func mysqlCheck(c expr.Call) Probe {
-	return mysqlProbe(c, c.Text("db"), func(ctx context.Context, conn driver.Conn, validator *packetValidator) error {
+	return mysqlProbe(c, clientLogin(c), func(ctx context.Context, conn driver.Conn, validator *packetValidator) error {
 		if standsForClient(ctx) {
 			validator.querying = true
 			_, err := mysqlRows(ctx, conn, "SELECT 1")
@@ -39,7 +39,7 @@ func mysqlCheck(c expr.Call) Probe {
 // mysqlProbe returns a probe that logs in to a server and runs f. The call has the
 // parameters user, password, port_or_socket and host. Each run uses one connection of
 // the driver, without database/sql and its pool.
-func mysqlProbe(c expr.Call, db string, f func(context.Context, driver.Conn, *packetValidator) error) Probe {
+func mysqlProbe(c expr.Call, login databaseLogin, f func(context.Context, driver.Conn, *packetValidator) error) Probe {
 	network, address := "tcp", ""
 	switch v := c.Value("port_or_socket").(type) {
 	case int:
@@ -50,7 +50,7 @@ func mysqlProbe(c expr.Call, db string, f func(context.Context, driver.Conn, *pa
 	// try also returns why the TLS handshake failed, if it did.
 	try := func(ctx context.Context, secure *tls.Config) (tlsErr, err error) {
 		cfg := mysql.NewConfig()
-		cfg.User, cfg.Passwd, cfg.DBName = c.Text("user"), c.Text("password"), db
+		cfg.User, cfg.Passwd, cfg.DBName = c.Text("user"), c.Text("password"), login.db
 		cfg.Net, cfg.Addr = network, address
 		cfg.Logger = &mysql.NopLogger{} // the default writes to standard error
 		// Allow the passwords of MariaDB and of MySQL before 8. Do not allow those
@@ -98,7 +98,7 @@ func mysqlProbe(c expr.Call, db string, f func(context.Context, driver.Conn, *pa
 		return validator.tlsErr, fmt.Errorf("mysql at %s: %w", address, err)
 	}
 	return func(ctx context.Context) error {
-		if network == "unix" {
+		if network == "unix" || login.plain {
 			_, err := try(ctx, nil)
 			return err
 		}

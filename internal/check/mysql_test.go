@@ -64,7 +64,10 @@ func TestMariaDB(t *testing.T) {
 	succeeds(t, m.check(t, encrypted))
 	m.exec(t, "SET GLOBAL require_secure_transport = 1")
 	succeeds(t, m.check(t, encrypted+"\nmysql_check 'app', 'hunter2', SERVER"))
+	const plain = "mysql_check 'app', 'hunter2', SERVER, plain=true"
+	succeeds(t, m.check(t, "not "+plain))
 	m.exec(t, "SET GLOBAL require_secure_transport = 0")
+	succeeds(t, m.check(t, plain))
 
 	at := "mysql at HOST:3306: "
 	for src, want := range map[string]string{

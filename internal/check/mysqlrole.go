@@ -18,7 +18,7 @@ func init() { newProbe["mysql_role"] = mysqlRole }
 
 // mysqlRole checks the role of a server in replication.
 func mysqlRole(c expr.Call) Probe {
-	return mysqlProbe(c, "", func(ctx context.Context, conn driver.Conn, validator *packetValidator) error {
+	return mysqlProbe(c, databaseLogin{}, func(ctx context.Context, conn driver.Conn, validator *packetValidator) error {
 		validator.querying = true
 		query := func(statement string) ([]map[string]string, error) { return mysqlRows(ctx, conn, statement) }
 		states, err := mysqlReplication(query)

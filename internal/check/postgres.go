@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -21,7 +22,7 @@ func init() { newProbe["postgres_check"] = postgresCheck }
 
 // postgresCheck logs in and runs a query.
 func postgresCheck(c expr.Call) Probe {
-	return postgresProbe(c, c.Text("db"), func(ctx context.Context, conn *pgconn.PgConn) error {
+	return postgresProbe(c, clientLogin(c), func(ctx context.Context, conn *pgconn.PgConn) error {
 		_, err := postgresRow(ctx, conn, "SELECT 1")
 		return err
 	})
@@ -30,10 +31,8 @@ func postgresCheck(c expr.Call) Probe {
 // postgresProbe returns a probe that logs in to a server and runs f. The call has the
 // parameters user, password, port_or_socket and host. Each run uses one connection of
 // the driver, without a pool.
-func postgresProbe(c expr.Call, db string, f func(context.Context, *pgconn.PgConn) error) Probe {
-	if db == "" {
-		db = "postgres" // every server has it, unlike a database with the user's name
-	}
+func postgresProbe(c expr.Call, login databaseLogin, f func(context.Context, *pgconn.PgConn) error) Probe {
+	db := cmp.Or(login.db, "postgres") // every server has it, unlike a database with the user's name
 	return func(ctx context.Context) error {
 		network, address := "tcp", ""
 		switch v := c.Value("port_or_socket").(type) {
@@ -49,7 +48,7 @@ func postgresProbe(c expr.Call, db string, f func(context.Context, *pgconn.PgCon
 		return withConn(ctx, "postgres", network, address, func(raw *limitedConn) error {
 			var conn net.Conn = raw
 			local := network == "unix" || isLoopback(raw)
-			if network == "tcp" {
+			if network == "tcp" && !login.plain {
 				secure, err := startPostgresTLS(raw)
 				if err != nil {
 					return stepError(ctx, "requesting TLS", err)

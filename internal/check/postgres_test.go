@@ -38,6 +38,8 @@ func TestPostgres(t *testing.T) {
 		"postgres_check 'postgres', nil, SERVER",
 		"postgres_check('postgres', nil, SERVER, 'shop') && postgres_check('scram', 'hunter2', SERVER)",
 		"postgres_check 'secure', 'hunter2', SERVER",
+		"not postgres_check 'secure', 'hunter2', SERVER, plain=true",
+		"postgres_check 'scram', 'hunter2', SERVER, plain=true",
 		"postgres_check 'digest', 'hunter2', SERVER, 'postgres'",
 		"postgres_check 'clear', 'hunter2', SERVER",
 		"postgres_check 'postgres', nil, SOCKET",

@@ -14,7 +14,7 @@ func init() { newProbe["postgres_role"] = postgresRole }
 
 // postgresRole checks the role of a server in replication.
 func postgresRole(c expr.Call) Probe {
-	return postgresProbe(c, "", func(ctx context.Context, conn *pgconn.PgConn) error {
+	return postgresProbe(c, databaseLogin{}, func(ctx context.Context, conn *pgconn.PgConn) error {
 		row, err := postgresRow(ctx, conn, postgresRoleQuery)
 		if err != nil {
 			return err

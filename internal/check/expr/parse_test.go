@@ -116,7 +116,7 @@ func TestParseErrors(t *testing.T) {
 		{"tcp_check", []string{"1:1 takes 1 or 2 arguments, got 0: tcp_check(port, host='127.0.0.1')"}},
 		{"tcp_check()", []string{"1:1 got 0"}},
 		{"tcp_check 80, 'a', 3", []string{"1:20 got 3"}},
-		{"mysql_check('a', 'b', 1, 'c', 'd', 'e')", []string{"1:36 1 to 5 arguments, got 6: mysql_check(user, password=nil, port_or_socket=3306, host='127.0.0.1', db=nil)"}},
+		{"mysql_check('a', 'b', 1, 'c', 'd', true, 'e')", []string{"1:42 1 to 6 arguments, got 7: mysql_check(user, password=nil, port_or_socket=3306, host='127.0.0.1', db=nil, plain=false)"}},
 		{"tcp_check '80'", []string{"1:11 tcp_check: port: expected an integer 1…65535; got a string"}},
 		{"tcp_check 0; tcp_check 65536; tcp_check -1", []string{"1:11 0 is out", "1:24 65536 is out", "1:41 -1 is out"}},
 		{"tcp_check nil", []string{"1:11 got nil"}},

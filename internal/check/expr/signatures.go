@@ -110,6 +110,7 @@ var signatures = []Signature{
 		{Name: "port_or_socket", Type: PortOrSocket, Default: 3306},
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "db", Type: Text},
+		{Name: "plain", Type: Bool, Default: false, Named: true},
 	}},
 	{"mysql_role", []Param{
 		{Name: "user", Type: Text, Required: true},
@@ -128,6 +129,7 @@ var signatures = []Signature{
 		{Name: "port_or_socket", Type: PortOrSocket, Default: 5432},
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "db", Type: Text},
+		{Name: "plain", Type: Bool, Default: false, Named: true},
 	}},
 	{"postgres_role", []Param{
 		{Name: "user", Type: Text, Required: true},
