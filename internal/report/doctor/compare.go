@@ -146,7 +146,7 @@ func (x *search) flapping() {
 		case Died:
 			fault = "the active host fell silent"
 		case "":
-			fault = "the network, a hook or a unit failed"
+			fault = "the network, a hook or a unit failed, or the daemon stood still"
 		}
 		slices.SortFunc(hosts[kind], netip.Addr.Compare)
 		x.add(problem.Flapping.With(problem.Moves{Alias: kind.Alias, Fault: fault, Peers: hosts[kind], Times: len(ago[kind])}))

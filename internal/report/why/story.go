@@ -168,7 +168,7 @@ func (s *story) silence(t, before *tenure) Reason {
 		return l.why
 	}
 	switch {
-	case slices.ContainsFunc(before.stalls, silent.isMostlyIn):
+	case s.stoodStill(before, silent):
 		return Reason{Code: Stalled, Node: node}
 	case s.ran(node, silent):
 		return Reason{Code: Unheard, Node: node, Other: t.node}
@@ -176,6 +176,12 @@ func (s *story) silence(t, before *tenure) Reason {
 		return before.end
 	}
 	return Reason{Code: Silence, Node: node}
+}
+
+// stoodStill reports whether the daemon of a tenure did so for most of a span. It can record that only after its release.
+func (s *story) stoodStill(t *tenure, when span) bool {
+	covers := func(still standstill) bool { return !still.mayBeClock && when.isMostlyIn(still.span) }
+	return slices.ContainsFunc(t.stalls, when.isMostlyIn) || slices.ContainsFunc(s.standstills[t.node], covers)
 }
 
 // addSilence notes that a host which was silent served nobody, from its last heartbeat until it
