@@ -57,6 +57,9 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 		return ha.launcher.startAndConnect(ctx, "")
 	}
 	c, err := ha.local.connect(ctx)
+	if err != nil && ctx.Err() == nil && datadir.Exists(ha.data.standbySignal()) && ha.process.isLockedOut() {
+		return ha.awaitUnlocked(ctx)
+	}
 	if err != nil && ha.shouldWaitForStart(ctx, p, err) {
 		// After a crash this can take long, and another start would begin again.
 		c, err := ha.launcher.awaitRunning(ctx)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 type serverProcess struct {
 	install *installation
 	data    *dataDir
+	killing sync.Mutex // a second kill must not cut endLock short
 }
 
 // postmaster is the first process of a running server.
@@ -85,8 +87,13 @@ func (p postmaster) socket() string { return filepath.Join(p.sockets, ".s.PGSQL.
 // quitTimeout is how long a server may take to exit by itself, so that its clients are notified.
 const quitTimeout = 300 * time.Millisecond
 
-// kill ends the server at once, with all of its processes.
+// kill ends the server with all of its processes: at once, unless [serverProcess.endLock] has to wait.
 func (pr *serverProcess) kill() error {
+	pr.killing.Lock()
+	defer pr.killing.Unlock()
+	if p, ok := pr.postmaster(); ok {
+		pr.endLock(p)
+	}
 	if p, ok := pr.postmaster(); ok {
 		_ = syscall.Kill(p.pid, syscall.SIGQUIT) // it may have ended
 	}

@@ -1,0 +1,43 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+
+	"murakumo/internal/database/rules"
+	"murakumo/internal/testkit/needs"
+)
+
+// TestLockedCatalog: the lock has reached the replica, so the daemon can log in on no host. The replica takes over all the same.
+func TestLockedCatalog(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	one, two := c.Hosts[0], c.Hosts[1]
+	c.Take(0)
+	c.AwaitSettled(0)
+	one.Must("CREATE TABLE kept AS SELECT 'row' AS confirmed")
+
+	var client sync.WaitGroup
+	defer client.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	client.Go(func() { // it ends with the server
+		_, _ = one.Server.(testServer).SQL(ctx, "BEGIN; LOCK pg_authid; SELECT pg_switch_wal()::text; SELECT pg_sleep(600)::text")
+	})
+	if err := needs.Poll(func() error {
+		if one.Runner.State().Phase == rules.Primary {
+			return errors.New("the primary has not given up")
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+
+	c.Take(1)
+	c.AwaitSettled(1)
+	if got, err := two.SQL("SELECT confirmed FROM kept"); got != "row" {
+		t.Errorf("the new primary has %q: %v", got, err)
+	}
+}
