@@ -34,7 +34,7 @@ func (c *Commands) refuseLostVIPs() (refusals []control.Step) {
 	return refusals
 }
 
-// hasServedLast reports whether a host is active, or was before the present one. Clients know no address of any other standby.
+// hasServedLast reports whether a host is active, or was before the present one. An address of any other standby has been out of use for longer.
 func hasServedLast(s roster.Service, host roster.Candidate) bool {
 	later := s.Select(func(c roster.Candidate) bool { return c.Activation > host.Activation })
 	return host.Activation > 0 && len(later) <= 1

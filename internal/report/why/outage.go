@@ -365,7 +365,7 @@ func (s *story) overlaps() (all []Reason) {
 func (s *story) overlap(a, b *tenure) (longest span) {
 	reachable := func(t *tenure) []service {
 		lapses := selected(t.lapses, func(l *lapse) bool { return l.why.Code == LinkDown || l.why.Code == Stopped })
-		for _, stall := range t.stalls {
+		for _, stall := range s.stallsOf(t) {
 			lapses = append(lapses, &lapse{span: stall})
 		}
 		if !t.lastSign.IsZero() { // a crash may have been that early

@@ -168,7 +168,7 @@ func (s *story) silence(t, before *tenure) Reason {
 		return l.why
 	}
 	switch {
-	case s.stoodStill(before, silent):
+	case slices.ContainsFunc(s.stallsOf(before), silent.isMostlyIn):
 		return Reason{Code: Stalled, Node: node}
 	case s.ran(node, silent):
 		return Reason{Code: Unheard, Node: node, Other: t.node}
@@ -178,10 +178,15 @@ func (s *story) silence(t, before *tenure) Reason {
 	return Reason{Code: Silence, Node: node}
 }
 
-// stoodStill reports whether the daemon of a tenure did so for most of a span. It can record that only after its release.
-func (s *story) stoodStill(t *tenure, when span) bool {
-	covers := func(still standstill) bool { return !still.mayBeClock && when.isMostlyIn(still.span) }
-	return slices.ContainsFunc(t.stalls, when.isMostlyIn) || slices.ContainsFunc(s.standstills[t.node], covers)
+// stallsOf returns when the daemon of a tenure stood still, with the times that it has not recorded as a part of that tenure.
+func (s *story) stallsOf(t *tenure) []span {
+	all := slices.Clone(t.stalls)
+	for _, still := range s.standstills[t.node] {
+		if !still.mayBeClock && !slices.ContainsFunc(t.stalls, still.touches) {
+			all = append(all, still.span)
+		}
+	}
+	return all
 }
 
 // addSilence notes that a host which was silent served nobody, from its last heartbeat until it

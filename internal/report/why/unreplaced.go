@@ -30,7 +30,7 @@ func (s *story) whyTestsFailed(t *tenure, cut *miss, failed span) Reason {
 	isFailure := func(e *Event) bool { return e.result() == availability.Down && !e.began().After(failed.from) }
 	failure := last(s.testsOfSilent(t.node, cut.span), isFailure)
 	switch {
-	case s.stoodStill(t, cut.span):
+	case slices.ContainsFunc(s.stallsOf(t), cut.isMostlyIn):
 		return Reason{Code: Stalled, Node: t.node}
 	case !s.ran(t.node, span{cut.from, failed.from.Add(unnoticed)}):
 		return Reason{Code: Silence, Node: t.node}
