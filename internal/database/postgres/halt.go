@@ -57,7 +57,7 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 		return ha.launcher.startAndConnect(ctx, "")
 	}
 	c, err := ha.local.connect(ctx)
-	if err != nil && ctx.Err() == nil && datadir.Exists(ha.data.standbySignal()) && ha.process.isLockedOut() {
+	if err != nil && ctx.Err() == nil && ha.process.isLockedReplica(ctx) {
 		return ha.awaitUnlocked(ctx)
 	}
 	if err != nil && ha.shouldWaitForStart(ctx, p, err) {

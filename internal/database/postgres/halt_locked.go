@@ -54,13 +54,36 @@ func (pr *serverProcess) endLock(p postmaster) {
 	})
 }
 
-// isLockedOut reports whether a local login or a session of the daemon waits for a lock. No query can show that, but the title of its process does.
-func (pr *serverProcess) isLockedOut() bool {
-	return slices.ContainsFunc(pr.data.Processes(), func(pid int) bool {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have ended
-		return lockedOutTitle.Match(text)
-	})
+// isLockedReplica reports whether the server is such a replica. One that also hangs is killed as usual.
+func (pr *serverProcess) isLockedReplica(ctx context.Context) bool {
+	return datadir.Exists(pr.data.standbySignal()) && pr.isLockedOut() && pr.awaitReload(ctx) == nil
 }
 
-// lockedOutTitle matches one such as "postgres: 15/main: walsender postgres [local] authentication waiting".
-var lockedOutTitle = regexp.MustCompile(`(: walsender .* \[local\] .*| \[local\] (authentication|startup)) waiting[ \x00]*$`)
+// titlesTimeout is how long a kill waits for the titles. Reading one can hang with its process, as on a disk.
+const titlesTimeout = time.Second
+
+// isLockedOut reports whether a session of the daemon waits for a lock. No query can show that, but the title of its process does.
+func (pr *serverProcess) isLockedOut() bool {
+	title, found := lockedOutTitle(pr.data.Owner.Name), make(chan bool, 1)
+	go func() { // it ends with these processes at the latest
+		found <- slices.ContainsFunc(pr.data.Processes(), func(pid int) bool {
+			text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have ended
+			return title.Match(text)
+		})
+	}()
+	select {
+	case waits := <-found:
+		return waits
+	case <-time.After(titlesTimeout):
+		return false
+	}
+}
+
+// lockedOutTitle matches a WAL sender of the daemon that waits, or the login of one of its other sessions.
+func lockedOutTitle(owner string) *regexp.Regexp {
+	user := "(" + regexp.QuoteMeta(owner) + "|" + localRole + ")"
+	database := "(" + usualDatabase + "|" + templateDatabase + ")"
+	sender := "walsender " + user + "( " + database + `)? \[local\] .*` // the database is there since version 16
+	login := user + " " + database + ` \[local\] (authentication|startup)`
+	return regexp.MustCompile(": (" + sender + "|" + login + `) waiting[ \x00]*$`)
+}

@@ -41,3 +41,21 @@ func TestLockedCatalog(t *testing.T) {
 		t.Errorf("the new primary has %q: %v", got, err)
 	}
 }
+
+// TestLockedOutTitle: a client that waits changes nothing about a kill.
+func TestLockedOutTitle(t *testing.T) {
+	for title, want := range map[string]bool{
+		"postgres: 15/main: walsender postgres [local] authentication waiting": true,
+		"postgres: walsender postgres postgres [local] SELECT waiting":         true,
+		"postgres: postgres template1 [local] startup waiting":                 true,
+		"postgres: walsender postgres [local] idle":                            false,
+		"postgres: postgres postgres [local] UPDATE waiting":                   false,
+		"postgres: postgres shop [local] startup waiting":                      false,
+		"postgres: shop postgres [local] startup waiting":                      false,
+		"postgres: postgres postgres 10.0.0.9(4711) startup waiting":           false,
+	} {
+		if got := lockedOutTitle("postgres").MatchString(title + "  \x00"); got != want {
+			t.Errorf("%s: got %v", title, got)
+		}
+	}
+}

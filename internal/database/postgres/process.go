@@ -19,7 +19,7 @@ import (
 	"murakumo/internal/database/service"
 )
 
-// serverProcess finds, signals and kills the server's processes. It has no state: postmaster.pid is
+// serverProcess finds, signals and kills the server's processes. It remembers nothing: postmaster.pid is
 // the only source.
 type serverProcess struct {
 	install *installation
@@ -41,7 +41,7 @@ func (pr *serverProcess) postmaster() (postmaster, bool) {
 	return p, ok && pr.data.Owns(p.pid)
 }
 
-// shutdownTimeout is how long a replica may take to shut down while the daemon needs it. A kill
+// shutdownTimeout is how long a server may take to shut down while the daemon needs it. A kill
 // loses nothing: the next start applies more of the WAL.
 const shutdownTimeout = 10 * time.Second
 

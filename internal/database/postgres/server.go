@@ -98,7 +98,7 @@ func (s *Server) MarkLog(context.Context) func(context.Context) database.Ending 
 	return s.launcher.service().MarkLog(parseEnding)
 }
 
-// Kill ends the server at once, with all of its processes.
+// Kill ends the server with all of its processes; see [serverProcess.kill].
 func (s *Server) Kill() error {
 	return s.process.kill()
 }
