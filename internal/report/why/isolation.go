@@ -69,7 +69,7 @@ func (t *timeline) missedAll(m *miss, byNode map[netip.Addr][]*miss) span {
 }
 
 // wasOff reports whether the journal of a host has no daemon in a span. If it begins later, the host
-// may have been installed anew, so a witness must not have met it before.
+// may have been reinstalled, so a witness must not have met it before.
 func (t *timeline) wasOff(host, witness netip.Addr, when span) bool {
 	runs := t.runs[host]
 	if runs == nil || !t.isWhole(host, when.from) || slices.ContainsFunc(runs, func(r *run) bool { return r.touches(when) }) {

@@ -29,7 +29,7 @@ func TestAllHostsAreIsolated(t *testing.T) {
 	}
 }
 
-// The next host has heard the third one all the time, whose journal is missing now, and then begins anew.
+// The next host has heard the third one all the time. That one is stopped now, and then reinstalled.
 func TestFailoverIsNoIsolation(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
 		cut := n.inject(switchFault, active)
