@@ -2,6 +2,7 @@ package operate
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -63,6 +64,19 @@ func refusalsOf(a doctor.Assessment, steps []control.Step) (refusals []control.S
 		if !saysSo {
 			text := doNotStop + "without it, " + o.Service + " " + o.Text
 			refusals = append(refusals, control.Step{Alias: o.Service, Text: text, Failed: true})
+		}
+	}
+	return refusals
+}
+
+// refuseLostVIPs returns a failed step for each service with a client check that lacks a virtual IP without this host.
+// That check cannot show it: standbys with the same wrong address pass their tests, and no client goes there.
+func (c *Commands) refuseLostVIPs() (refusals []control.Step) {
+	for _, alias := range c.ProvenChecks() {
+		for _, lost := range c.service(alias).LostVIPs(c.View().Self()) {
+			text := fmt.Sprintf("%s%s has the virtual IP %v in the file of this host, and not in that of %s. "+
+				"If clients use it, add it there. Otherwise remove it here. Then reload", doNotStop, alias, lost.Address, lost.Next.Label())
+			refusals = append(refusals, control.Step{Alias: alias, Text: text, Failed: true})
 		}
 	}
 	return refusals
