@@ -23,6 +23,7 @@ func newRedisPair(t *testing.T, settings ...string) *databases {
 	d := newDatabases(t, 0, combination{roles: make([]role, 2), voters: []int{1, 2, 3}}, server, "")
 	d.firstStart(t)
 	d.healthyPair(t)
+	d.data[0].says(t, "only for writes after which the client sends WAIT", "why", "db")
 	redisCLI(t, d.data[0], "SAVE")
 	d.writeRows(t)
 	d.awaitRows(t, 100)
@@ -34,8 +35,7 @@ func newRedisPair(t *testing.T, settings ...string) *databases {
 func (d *databases) healthyPair(t *testing.T) {
 	t.Helper()
 	until(t, "one host can be lost", 2*time.Minute, func() string {
-		why := d.data[0].mrkmctl(t, "--why", "db")
-		return contains(why, "Synchronous standby: ") + contains(why, "only for writes after which the client sends WAIT")
+		return contains(d.data[0].mrkmctl(t, "--why", "db"), "Synchronous standby: ")
 	})
 }
 
