@@ -1,10 +1,17 @@
 package e2e
 
 import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
 	"murakumo/test/e2e/judge"
 )
 
@@ -37,9 +44,25 @@ func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time, b
 	}
 	d.note(t, "WRONG REPORT after %s, with a longest stall of %.1f s: %v\n%s",
 		d.kind, stall.Seconds(), ruling.Wrong, asked.mrkmctl(t, "why", "db", "--since", since.Format(time.RFC3339)))
+	d.note(t, "%s has recorded:\n%s", after.name, after.recordedStates(t, since.Add(-time.Minute)))
 	if stall < harmfulStall {
 		d.wrongReports++
 	}
+}
+
+// recordedStates returns the states in the journal of a host, a line each. The history is made of them, and does not list them.
+func (h *host) recordedStates(t *testing.T, since time.Time) string {
+	t.Helper()
+	file, err := os.ReadFile(filepath.Join(h.dir, "lib/murakumo/journal.jsonl"))
+	must(t, err)
+	var text strings.Builder
+	for line := range bytes.Lines(file) {
+		var e journal.Entry
+		if json.Unmarshal(line, &e) == nil && e.Event == journal.State && e.Time.After(since) {
+			fmt.Fprintf(&text, "%s %v %s for %.1f s: %s\n", e.Time.Format("15:04:05.0"), e.Names, e.Status, e.Unnoticed, e.Why)
+		}
+	}
+	return text.String()
 }
 
 // How long a primary goes without a test write, and how long its lease lasts.
