@@ -45,7 +45,7 @@
 // logs. make soak has that flag.
 //
 // Package judge compares status and why --since with what the clients got, in TestRandomFaults and TestCombinations.
-// TestPostgresLocked has clients that wait for a lock.
+// TestPostgresLocked has clients that wait for a lock, and TestPostgresLostDuringLock a lock that outlives its primary.
 //
 // TestEndedServer has an nginx that Murakumo only checks, and that crashes or fails to restart.
 //

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"murakumo/internal/core/availability"
 	"murakumo/internal/testkit/needs"
 )
@@ -77,6 +79,48 @@ func TestPostgresLocked(t *testing.T) {
 		return either(!isRight, fmt.Sprintf("got %v for a lock from %v to %v", down, locked, released))
 	})
 	onlooker.says(t, "db was down for at least", "why", "db", "--since", "1h")
+}
+
+// TestPostgresLostDuringLock: the primary loses its power while a catalog is locked, so no host can take over.
+// The reports say so, and the steps of the manual end the outage without a loss of rows.
+func TestPostgresLostDuringLock(t *testing.T) {
+	needs.OnlySoak(t)
+	parallel(t)
+	server := func(t *testing.T, l *lab, number int) dataServer { return newCluster(t, l, number) }
+	d := newDatabases(t, 0, combination{roles: make([]role, 2), voters: []int{1, 2, 3}}, server, "")
+	defer d.keepFailed(t)
+	d.firstStart(t)
+	d.healthyPair(t)
+	d.writeRows(t)
+	d.awaitRows(t, 20)
+	primary, onlooker, ns := d.data[0], d.hosts[2], d.plug(t, "admin", "10.0.0.51")
+
+	holder, err := connect(t.Context(), ns, vip)
+	must(t, err)
+	defer holder.Close(t.Context())
+	_, err = holder.Exec(t.Context(), "BEGIN; LOCK pg_authid; SELECT pg_switch_wal()").ReadAll()
+	must(t, err)
+	until(t, "the replica has the lock", settle, func() string {
+		conn, err := connect(t.Context(), ns, d.data[1].addr)
+		if err == nil {
+			conn.Close(t.Context())
+		}
+		return either(!pgconn.Timeout(err), fmt.Sprint("a login ends with the error ", err))
+	})
+	d.powerOff(t, primary)
+	d.boot(t, primary)
+	wait(t, "the verdict names the lock", 2*time.Minute, func() string {
+		verdict := onlooker.mrkmctl(t, "status")
+		return contains(verdict, "db is DOWN") + contains(verdict, `see "A locked catalog"`)
+	})
+
+	t.Log(primary.mrkmctl(t, "pause", "db", "--force"))
+	if out, err := d.servers[0].(*cluster).control("promote").CombinedOutput(); err != nil {
+		t.Fatalf("promote: %v: %s", err, out)
+	}
+	t.Log(primary.mrkmctl(t, "adopt", "db", "--replace", "--yes"))
+	d.healthy(t)
+	d.missing(t, d.primary(t), time.Time{})
 }
 
 // insertOnce is a client that connects for one row, and gives up after a time.

@@ -35,7 +35,8 @@ var (
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestDatabaseKey TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
 		TestLongCopy TestOldCopies TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
-		TestPostgresAccess TestPostgresLocked TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestFullForClients TestStatusOfDatabase TestCloudPostgres TestServerUnits TestServerEndings`)
+		TestPostgresAccess TestPostgresLocked TestPostgresLostDuringLock
+		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestFullForClients TestStatusOfDatabase TestCloudPostgres TestServerUnits TestServerEndings`)
 	namedTests = slices.Concat(followTests, originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults TestKubernetes"))
 )
 

@@ -80,10 +80,11 @@ func (pr *serverProcess) isLockedOut() bool {
 }
 
 // lockedOutTitle matches a WAL sender of the daemon that waits, or the login of one of its other sessions.
+// Clients choose the names in a title. One that uses TCP has its "(port)" after them, so it never matches.
 func lockedOutTitle(owner string) *regexp.Regexp {
 	user := "(" + regexp.QuoteMeta(owner) + "|" + localRole + ")"
 	database := "(" + usualDatabase + "|" + templateDatabase + ")"
-	sender := "walsender " + user + "( " + database + `)? \[local\] .*` // the database is there since version 16
+	sender := "walsender " + user + "( " + database + `)? \[local\] [^(]*` // the database is there since version 16
 	login := user + " " + database + ` \[local\] (authentication|startup)`
 	return regexp.MustCompile(": (" + sender + "|" + login + `) waiting[ \x00]*$`)
 }

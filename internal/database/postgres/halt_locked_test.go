@@ -48,6 +48,7 @@ func TestLockedOutTitle(t *testing.T) {
 		"postgres: 15/main: walsender postgres [local] authentication waiting": true,
 		"postgres: walsender postgres postgres [local] SELECT waiting":         true,
 		"postgres: postgres template1 [local] startup waiting":                 true,
+		"postgres: a b: walsender postgres [local] ::1(4711) UPDATE waiting":   false,
 		"postgres: walsender postgres [local] idle":                            false,
 		"postgres: postgres postgres [local] UPDATE waiting":                   false,
 		"postgres: postgres shop [local] startup waiting":                      false,
