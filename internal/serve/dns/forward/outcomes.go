@@ -43,6 +43,7 @@ type outcomes struct {
 	lastFailure       int64
 	harm              harm
 	outageFailsUntil  int64 // until then, queries can fail that came during the latest outage
+	refusedSince      int64 // when a client has first failed while all upstreams refused; 0: one has answered since
 	lastSuccess       int64
 	lastSignal        int64
 	failedBits        byte   // of the latest query that has failed
@@ -192,6 +193,9 @@ func (g *group) recordFailure(fl *flight, clients int, got outcome, now int64) {
 		c.present.domains, c.previous.domains, c.streak = 0, 0, streak{}
 		c.outageFailsUntil = now + int64(totalTime)
 	}
+	if g.isRefusing() {
+		c.refusedSince = cmp.Or(c.refusedSince, now)
+	}
 	t := c.tallyOf(fl, clients, got, now)
 	c.present = c.present.plus(t)
 	if c.streak = c.recentStreak(now); fl.start >= c.lastSuccess {
@@ -199,6 +203,21 @@ func (g *group) recordFailure(fl *flight, clients int, got outcome, now int64) {
 	}
 	c.lastFailure, c.failedBits = now, fl.key.bits()
 	c.harm.add(fl.start, now)
+}
+
+// isRefusing reports whether all upstreams are down with an error, as during their restart. Unlike silence, that is no lost packet.
+func (g *group) isRefusing() bool {
+	return !slices.ContainsFunc(g.upstreams, func(u *upstream) bool {
+		return !u.health.down || u.health.failure == nil || errors.Is(u.health.failure, errOnlyMalformed)
+	})
+}
+
+// endRefusals forgets the failures of a long time of refusals. That outage had a problem of its own, and is over.
+func (c *outcomes) endRefusals() {
+	if c.refusedSince != 0 && c.lastFailure-c.refusedSince >= int64(attemptTime) {
+		c.present, c.previous, c.harm = tally{}, tally{}, harm{}
+	}
+	c.refusedSince = 0
 }
 
 // recentStreak returns the streak, unless its latest failure is too old.
@@ -218,6 +237,9 @@ func (f *Forwarder) recordOutcome(fl *flight, clients int, got outcome, now int6
 	before := g.outcomes.recent(now)
 	switch got {
 	case gotAnswer:
+		if !g.isRefusing() { // otherwise it was a stale response
+			g.outcomes.endRefusals()
+		}
 		g.outcomes.present.forwarded += clients
 		g.outcomes.lastSuccess, g.outcomes.streak = now, streak{}
 		if now-fl.start >= int64(attemptTime) && len(fl.attempts) > 1 {

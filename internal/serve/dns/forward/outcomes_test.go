@@ -86,6 +86,31 @@ func TestUpstreamAnswersAtTimes(t *testing.T) {
 	}
 }
 
+// TestUpstreamRestarts: each outage stands for itself. No problem outlasts one, or reaches back to the one before.
+func TestUpstreamRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, responds(dns.RcodeSuccess))
+		h.busy(5, "example.org.")
+		for restart := range 6 {
+			stopped := time.Now()
+			h.change(1, refuses)
+			for _, p := range h.busy(7, "example.org.") {
+				if p.Since.Before(stopped) {
+					t.Errorf("restart %d: %s dates from %v before it", restart, p.Code, stopped.Sub(p.Since))
+				}
+			}
+			if found := h.Problems(); len(found) != 1 || found[0].Code != problem.NoNames.Code {
+				t.Errorf("restart %d: got %v", restart, found)
+			}
+			h.change(1, responds(dns.RcodeSuccess))
+			h.busy(1, "example.org.")
+			if found := h.busy(3, "example.org."); len(found) > 0 {
+				t.Errorf("after restart %d: %s", restart, found[0].Words("srv1", "").Text())
+			}
+		}
+	})
+}
+
 // TestRetriesHideLoss: a second attempt saves most queries, but their clients have waited for 2 s.
 func TestRetriesHideLoss(t *testing.T) {
 	for before := 20; before < 30; before++ {
