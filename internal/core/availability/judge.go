@@ -3,6 +3,7 @@ package availability
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -116,6 +117,12 @@ func IsOfResolver(p problem.Problem) bool {
 	hitsAnybody := p.Kind == problem.KindUpstream || p.Code == problem.RateLimited.Code || p.Code == problem.DNSOverload.Code
 	isGeneral := p.Harm() == problem.AllClients || p.Harm() == problem.SomeClients && hitsAnybody
 	return isGeneral && p.Code != problem.LinkDown.Code && Harmed(p).Kind == Resolver
+}
+
+// FailsTestOfResolver reports whether a problem explains the error of a client check that queries the resolver of its host.
+// A lockout may spare the testers, so it does only if they were refused.
+func FailsTestOfResolver(p problem.Problem, testError string) bool {
+	return IsOfResolver(p) || p.Code == problem.LockedOut.Code && strings.Contains(testError, "REFUSED")
 }
 
 // ReachesVIPs reports whether a problem of a resolver also harms the services at whose virtual IPs clients use it.

@@ -18,7 +18,7 @@ const (
 // What the units of a service do.
 var (
 	UnitStarting = Define[Unit](Row{
-		Code: "unit-starting", Kind: KindService, Severity: Info, Effect: Blocks, Journaled: true,
+		Code: "unit-starting", Kind: KindService, Severity: Info, Effect: Blocks,
 		Title:  "the unit {unit} of {alias} is starting on {host}",
 		Remedy: "If this lasts or keeps returning, find out why. Its own time limit begins only after the jobs that it waits for, which systemctl list-jobs shows. " + seeUnit,
 	})
@@ -27,7 +27,7 @@ var (
 		Remedy: "The time limit of the unit begins only after that. If this lasts, repair what it waits for. Look there: systemctl list-jobs",
 	})
 	UnitStopping = Define[Unit](Row{
-		Code: "unit-stopping", Kind: KindService, Severity: Info, Effect: Blocks, After: time.Second, Journaled: true,
+		Code: "unit-stopping", Kind: KindService, Severity: Info, Effect: Blocks, After: time.Second,
 		Title:  "the unit {unit} of {alias} is stopping on {host}",
 		Remedy: "If no other host is active yet, they wait for it, as long as its own time limit allows. " + seeUnit,
 	})

@@ -52,6 +52,10 @@ func cluster(t *testing.T, hosts string) (s Service, drained []netip.Addr) {
 				c.ServesNobody = true
 			case "unhealthy":
 				isCandidate = true
+			case "stopping":
+				isCandidate, c.Role, s.Blocked = true, Stopping, true
+			case "stuck":
+				s.Stuck = true
 			case "other":
 			default:
 				t.Fatalf("what is %q?", word)
@@ -118,6 +122,9 @@ func TestNeeds(t *testing.T) {
 		"standby+drained active+drained":                           "would have only hosts that are drained or have not answered",
 		"standby+drained broken":                                   "would have no working host",
 		"broken+drained broken":                                    may,
+		"standby stopping standby":                                 may,
+		"standby stopping":                                         "would have no working host",
+		"standby stopping+stuck standby":                           "would have no working host",
 		"standby active+unreached":                                 "would have no working host",
 		"standby active+unreached standby":                         may,
 		"standby active+unreached standby+unready standby+unready": "would have h3 as its next standby, which is not ready",

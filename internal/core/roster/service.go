@@ -21,8 +21,10 @@ type Service struct {
 
 	// Blocked reports that no host takes over now, however ready it is.
 	Blocked bool
-	Quorum  Quorum // of an exclusive service
-	Data    Data   // of a replicated database
+	// Stuck reports that it is blocked by more than a hook or a unit that takes time.
+	Stuck  bool
+	Quorum Quorum // of an exclusive service
+	Data   Data   // of a replicated database
 }
 
 // Candidate is what one host does for a service. Of a host that is not alive, it is the last news.

@@ -96,7 +96,7 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 		case i.effect.Effect == problem.Blocks && i.isWork() && hasActive && at >= 0 && s.Candidates[at].Role != roster.Stopping:
 			// Others wait only for a release. The work of the active host ends with its life.
 		case i.effect.Effect == problem.Blocks:
-			s.Blocked = true
+			s.Blocked, s.Stuck = true, s.Stuck || !i.isWork()
 		case at < 0 || s.Candidates[at].Readiness == roster.NotKnown:
 		case i.effect.Effect == problem.Stops:
 			s.Candidates[at].Readiness = roster.Unable

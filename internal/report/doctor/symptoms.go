@@ -77,8 +77,7 @@ func (x *search) failsAtAddress(f, check *fault) bool {
 	if f.isTested { // an answer is from another program
 		return f.Alias == check.Alias && slices.Contains(f.hosts, check.Host) && !problem.AnswersWithError.In(check.Faults)
 	}
-	refusesTesters := f.Code == problem.LockedOut.Code && strings.Contains(check.Arguments["detail"], "REFUSED")
-	if availability.IsOfResolver(f.Problem) || refusesTesters {
+	if availability.FailsTestOfResolver(f.Problem, check.Arguments["detail"]) {
 		return slices.Contains(f.hosts, check.Host) && slices.Contains(facts.ResolverOf, check.Alias)
 	}
 	return slices.ContainsFunc(f.effects, func(e effect) bool {

@@ -26,6 +26,7 @@ func TestClientCheckBesideFault(t *testing.T) {
 		{name: "a backend on the standby", first: "no-backend", moves: true,
 			lines: []string{"raise web-1" + noBackend, `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true,"passed_ago":1}]}]}`}},
 		{name: "a full listener", lines: []string{"raise web-1 listener-full listener=front alias=shop"}, first: "listener-full"},
+		{name: "a missing header", lines: []string{"raise web-1 no-proxy-header listener=front alias=shop"}, first: "no-proxy-header"},
 		{name: "no socket", lines: []string{"raise web-1 not-listening listener=front alias=shop"}, first: "not-listening"},
 		{name: "the only resolver", lines: []string{resolves, "raise web-1 no-names"}, first: "no-names"},
 		{name: "a resolver on the standby", first: "no-names", moves: true,

@@ -362,7 +362,9 @@ func changeTo(s availability.Standing, look Look) change {
 		c.cause = look.Problems[i]
 	}
 	if slices.Contains(problem.OfClientChecks, c.cause.Code) {
-		c.byResolver = slices.ContainsFunc(s.Causes, func(i int) bool { return availability.IsOfResolver(look.Problems[i]) })
+		c.byResolver = slices.ContainsFunc(s.Causes, func(i int) bool {
+			return availability.FailsTestOfResolver(look.Problems[i], c.cause.Arguments["detail"])
+		})
 	}
 	c.code, c.peers, c.manner = c.cause.Code, fmt.Sprint(c.cause.Peers), c.cause.Manner
 	return c

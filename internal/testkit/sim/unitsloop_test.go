@@ -260,6 +260,20 @@ func TestSlowRestartKeepsStandby(t *testing.T) {
 	})
 }
 
+// TestSlowUnitsAreNamed: a move waits for the stop of one unit, and then for the start of another. The history names both.
+func TestSlowUnitsAreNamed(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 25 * time.Second })
+		c.Hosts[1].EditUnit("server", func(u *sim.Unit) { u.StartTakes = 25 * time.Second })
+		began := time.Now()
+		drainRefusals(t, c.Hosts[0])
+		time.Sleep(time.Minute)
+		history := historySince(t, c.Hosts[2], began)
+		wantWords(t, history, "meanwhile: the unit mount of mysql-server is stopping on server-01", "meanwhile: the unit server of mysql-server is starting on server-02")
+		return c.Hosts[1]
+	})
+}
+
 // TestStopIsNoStart: a host that has failed, and tries again to stop its units, does not take over.
 func TestStopIsNoStart(t *testing.T) {
 	oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive(); c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
