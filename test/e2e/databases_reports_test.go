@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -91,6 +92,30 @@ func (d *databases) blindSpots(during judge.Span, before, after *host) (all []ju
 	}
 	if at, paused := d.effects.pausedAt[before]; paused && after == before {
 		add(at, d.effects.continuedAt[before], judge.Paused)
+	}
+	for _, h := range d.data {
+		if _, filled := d.effects.filledAt[h]; !filled || h == after {
+			continue
+		}
+		for _, loop := range quickReconnects(d.serverOf(h).logPath()) {
+			add(loop.From, loop.To, judge.BetweenPolls)
+		}
+	}
+	return all
+}
+
+var streamBegins = regexp.MustCompile(`(?m)^(\S+ \S+) UTC .* started streaming WAL`)
+
+// quickReconnects returns the times between two connections of a PostgreSQL replica that no poll need have separated, from its log.
+func quickReconnects(logPath string) (all []judge.Span) {
+	log, _ := os.ReadFile(logPath) // the server may never have run
+	var before time.Time
+	for _, line := range streamBegins.FindAllSubmatch(log, -1) {
+		at, err := time.Parse(time.DateTime, string(line[1]))
+		if err == nil && at.Sub(before) < time.Second {
+			all = append(all, judge.Span{From: before, To: at})
+		}
+		before = at
 	}
 	return all
 }

@@ -98,6 +98,8 @@ const (
 	Unannounced Excuse = "clients had missed the announcements of a host that was cut off"
 	// Connecting is for an outage of a listener that is over before its connection to the backend has timed out.
 	Connecting Excuse = "a listener was still connecting to its backend"
+	// BetweenPolls is for a replica that connects only for moments. It excuses no outage that the history lacks.
+	BetweenPolls Excuse = "a replica confirmed commits only between two polls"
 	// Doubt allows the history to say degraded, and still not up.
 	Doubt Excuse = "told as degraded, because nothing proves that all clients failed"
 )
@@ -217,6 +219,8 @@ func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool
 		covered := spans{b.widened(c.tolerance())}
 		unknown := covered.within(c.Unknown...).total()
 		switch b.Excuse {
+		case BetweenPolls:
+			continue
 		case Doubt:
 			covered = covered.within(spans(c.Degraded).widened(c.tolerance())...)
 		case Connecting:
