@@ -106,16 +106,16 @@ func (d *databases) blindSpots(during judge.Span, before, after *host) (all []ju
 
 var streamBegins = regexp.MustCompile(`(?m)^(\S+ \S+) UTC .* started streaming WAL`)
 
-// quickReconnects returns the times between two connections of a PostgreSQL replica that no poll need have separated, from its log.
+// quickReconnects returns the times in which a PostgreSQL replica has connected three times within two polls, from its log.
 func quickReconnects(logPath string) (all []judge.Span) {
 	log, _ := os.ReadFile(logPath) // the server may never have run
-	var before time.Time
+	var first, second time.Time
 	for _, line := range streamBegins.FindAllSubmatch(log, -1) {
 		at, err := time.Parse(time.DateTime, string(line[1]))
-		if err == nil && at.Sub(before) < time.Second {
-			all = append(all, judge.Span{From: before, To: at})
+		if err == nil && at.Sub(first) < 2*time.Second {
+			all = append(all, judge.Span{From: first, To: at})
 		}
-		before = at
+		first, second = second, at
 	}
 	return all
 }

@@ -110,8 +110,8 @@ var (
 // OfClientChecks are the problems that only say that client checks fail.
 var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached.Code, Untested.Code, TestedListenerDown.Code}
 
-// OfNewClients are the problems with which a listener turns new clients away, and so tests, while it is only degraded.
-var OfNewClients = []Code{ListenerFull.Code, ListenerStarved.Code, NoProxyHeader.Code}
+// OfNewClients are the problems with which a listener takes no new client, and so no test, while it is only degraded.
+var OfNewClients = []Code{ListenerFull.Code, ListenerStarved.Code}
 
 // AnswersWithError is why a client check fails although the network works.
 var AnswersWithError = DefineFault[None](FaultRow{

@@ -122,6 +122,8 @@ func TestNeeds(t *testing.T) {
 		"standby+drained active+drained":                           "would have only hosts that are drained or have not answered",
 		"standby+drained broken":                                   "would have no working host",
 		"broken+drained broken":                                    may,
+		"stopping+drained standby standby":                         "would have no working host",
+		"active stopping standby":                                  "would have no working host",
 		"standby stopping standby":                                 may,
 		"standby stopping":                                         "would have no working host",
 		"standby stopping+stuck standby":                           "would have no working host",

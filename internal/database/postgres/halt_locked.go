@@ -54,7 +54,8 @@ func (pr *serverProcess) endLock(p postmaster) {
 	})
 }
 
-// isLockedReplica reports whether the server is such a replica. One that also hangs is killed as usual.
+// isLockedReplica reports whether the server is a replica with a locked catalog.
+// One whose postmaster does not respond either, which awaitReload tests, is killed as usual.
 func (pr *serverProcess) isLockedReplica(ctx context.Context) bool {
 	return datadir.Exists(pr.data.standbySignal()) && pr.isLockedOut() && pr.awaitReload(ctx) == nil
 }

@@ -366,10 +366,13 @@ func (u *units) problems() (all []problem.Problem) {
 	if cfg.Fence {
 		all = u.fence.problems(u.name, u.shouldRun)
 	}
+	harm := u.harm()
 	if u.busy != nil {
-		all = append(all, *u.busy)
+		work := *u.busy
+		work.Journaled = harm.Code != "" // a restart is a part of that harm
+		all = append(all, work)
 	}
-	if harm := u.harm(); harm.Code != "" && len(cfg.Units) > 0 {
+	if harm.Code != "" && len(cfg.Units) > 0 {
 		all = append(all, harm)
 	}
 	if u.stuck != nil {

@@ -83,8 +83,15 @@ func (x *search) failsAtAddress(f, check *fault) bool {
 	return slices.ContainsFunc(f.effects, func(e effect) bool {
 		isTested := e.alias == check.Alias || x.tests(check.Alias, e.harms.Name, check.Host)
 		return e.host == check.Host && isTested && e.harms.Kind == availability.Listener &&
-			(x.standings[e.harms].State == availability.Down || slices.Contains(problem.OfNewClients, f.Code))
+			(x.standings[e.harms].State == availability.Down || f.turnsAway(check))
 	})
+}
+
+// turnsAway reports whether the fault of a degraded listener keeps out the testers of a check.
+// A missing PROXY header may spare them, so it does only if their connections were closed.
+func (f *fault) turnsAway(check *fault) bool {
+	wasClosed := strings.Contains(check.Arguments["detail"], "EOF") || strings.Contains(check.Arguments["detail"], "connection reset")
+	return slices.Contains(problem.OfNewClients, f.Code) || f.Code == problem.NoProxyHeader.Code && wasClosed
 }
 
 // isLongBefore reports whether a fault is known to have begun too early to be the cause of another one.

@@ -26,7 +26,6 @@ func TestClientCheckBesideFault(t *testing.T) {
 		{name: "a backend on the standby", first: "no-backend", moves: true,
 			lines: []string{"raise web-1" + noBackend, `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true,"passed_ago":1}]}]}`}},
 		{name: "a full listener", lines: []string{"raise web-1 listener-full listener=front alias=shop"}, first: "listener-full"},
-		{name: "a missing header", lines: []string{"raise web-1 no-proxy-header listener=front alias=shop"}, first: "no-proxy-header"},
 		{name: "no socket", lines: []string{"raise web-1 not-listening listener=front alias=shop"}, first: "not-listening"},
 		{name: "the only resolver", lines: []string{resolves, "raise web-1 no-names"}, first: "no-names"},
 		{name: "a resolver on the standby", first: "no-names", moves: true,
@@ -153,6 +152,19 @@ func TestLockoutBesideClientCheck(t *testing.T) {
 		s := newStory(t)
 		s.read(`facts web-1 {"resolver":true,"resolver_of":["shop"]}`)
 		s.read("raise web-1 locked-out key=allow-query")
+		s.read("raise web-1 unreached alias=shop detail=" + detail)
+		s.outcome()
+		if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(advice, repairFirst) != explains {
+			t.Errorf("%s: %s", detail, advice)
+		}
+	}
+}
+
+// TestMissingHeaderBesideClientCheck: it explains only a check whose connections are closed.
+func TestMissingHeaderBesideClientCheck(t *testing.T) {
+	for detail, explains := range map[string]bool{"EOF": true, "503": false} {
+		s := newStory(t)
+		s.read("raise web-1 no-proxy-header listener=front alias=shop")
 		s.read("raise web-1 unreached alias=shop detail=" + detail)
 		s.outcome()
 		if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(advice, repairFirst) != explains {

@@ -273,7 +273,7 @@ func (s *story) harmsBeside(p *trouble, in *Incident) bool {
 
 // usedResolverOf reports whether a trouble is of a resolver that clients used at the virtual IPs of the alias, within a time.
 func (s *story) usedResolverOf(p *trouble, when span) bool {
-	return availability.ReachesVIPs(p.Problem) && slices.ContainsFunc(s.serviceRecords(), func(r *record) bool {
+	return availability.Harmed(p.Problem).Kind == availability.Resolver && slices.ContainsFunc(s.serviceRecords(), func(r *record) bool {
 		explains := r.event.Entry.ByResolver && availability.FailsTestOfResolver(p.Problem, r.event.Entry.Why)
 		return explains && slices.Contains(p.hosts, r.event.Node) && r.touches(when) && r.touches(p.span)
 	})

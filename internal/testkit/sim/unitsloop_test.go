@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -261,12 +262,20 @@ func TestSlowRestartKeepsStandby(t *testing.T) {
 }
 
 // TestSlowUnitsAreNamed: a move waits for the stop of one unit, and then for the start of another. The history names both.
+// Meanwhile, the host that stops must not reboot, and one of the standbys may.
 func TestSlowUnitsAreNamed(t *testing.T) {
-	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+	oneActiveWith(t, func(c *sim.Cluster) { c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 25 * time.Second })
 		c.Hosts[1].EditUnit("server", func(u *sim.Unit) { u.StartTakes = 25 * time.Second })
 		began := time.Now()
-		drainRefusals(t, c.Hosts[0])
+		var drain sync.WaitGroup
+		drain.Go(func() { drainRefusals(t, c.Hosts[0]) })
+		time.Sleep(10 * time.Second)
+		wantWords(t, drainRefusals(t, c.Hosts[0]), "DO NOT STOP THIS HOST")
+		if needed := diagnosis(t, c.Hosts[2]).Needed; len(needed) > 0 {
+			t.Errorf("one of two standbys is needed: %v", needed)
+		}
+		drain.Wait()
 		time.Sleep(time.Minute)
 		history := historySince(t, c.Hosts[2], began)
 		wantWords(t, history, "meanwhile: the unit mount of mysql-server is stopping on server-01", "meanwhile: the unit server of mysql-server is starting on server-02")
