@@ -55,3 +55,26 @@ func TestRestartLosesDNSClients(t *testing.T) {
 		})
 	}
 }
+
+// TestRestartLosesResolver: the next daemon knows which names the one before has forwarded.
+func TestRestartLosesResolver(t *testing.T) {
+	h := newDNSHost(t)
+	h.check, h.more = "file_check '/'", "resolver: 127.0.0.1:1\n"
+	_, stop := h.startDaemon()
+	stop()
+
+	h.more = ""
+	n, _ := h.startDaemon()
+	response, err := dns.Exchange(new(dns.Msg).SetQuestion("example.org.", dns.TypeA), net.JoinHostPort(h.address, h.port))
+	if err != nil || response.Rcode != dns.RcodeRefused {
+		t.Fatalf("the client gets %v, %v", response, err)
+	}
+	if err := needs.Poll(func() error {
+		if verdict := strings.Join(n.Assess(t.Context()).Verdict().Explanation(), "\n"); !strings.Contains(verdict, "since a change of resolver") {
+			return fmt.Errorf("the verdict is %q", verdict)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
+}

@@ -11,6 +11,8 @@ type DNSAccess struct {
 	Domain         string         `json:"domain"`
 	AllowQuery     []netip.Prefix `json:"allow_query"`
 	AllowRecursion []netip.Prefix `json:"allow_recursion"`
+	// Forwarded are the suffixes that have an upstream.
+	Forwarded []string `json:"forwarded,omitempty"`
 }
 
 // SwapDNSAccess saves the settings, and returns those before. These are the same if the file had none.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/miekg/dns"
+
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/loglimit"
@@ -19,40 +21,63 @@ type lockouts struct {
 	raised problem.Set
 }
 
-// permission is a key of the configuration that admits clients.
+// permission is a key of the configuration that admits queries.
 type permission struct {
 	key    string
-	list   func(*local.Rules) []netip.Prefix
-	admits func(*local.Rules, netip.Addr) bool
+	isSame func(a, b *local.Rules) bool
+	admits func(*local.Rules, request) bool
+}
+
+// request is who has asked for which name.
+type request struct {
+	client netip.Addr
+	name   string
 }
 
 var (
 	toQuery = permission{
 		key:    "allow-query",
-		list:   func(r *local.Rules) []netip.Prefix { return r.AllowQuery },
-		admits: (*local.Rules).MayQuery,
+		isSame: func(a, b *local.Rules) bool { return slices.Equal(a.AllowQuery, b.AllowQuery) },
+		admits: func(r *local.Rules, q request) bool { return r.MayQuery(q.client) },
 	}
 	toRecurse = permission{
 		key:    "allow-recursion",
-		list:   func(r *local.Rules) []netip.Prefix { return r.AllowRecursion },
-		admits: func(r *local.Rules, client netip.Addr) bool { return r.MayQuery(client) && r.MayRecurse(client) },
+		isSame: func(a, b *local.Rules) bool { return slices.Equal(a.AllowRecursion, b.AllowRecursion) },
+		admits: func(r *local.Rules, q request) bool { return r.MayQuery(q.client) && r.MayRecurse(q.client) },
+	}
+	toForward = permission{
+		key:    "resolver",
+		isSame: func(a, b *local.Rules) bool { return slices.Equal(ForwardedSuffixes(a.DNS), ForwardedSuffixes(b.DNS)) },
+		admits: func(r *local.Rules, q request) bool {
+			hasName := func(upstream config.Resolver) bool { return dns.IsSubDomain(upstream.Suffix+".", q.name) }
+			return toRecurse.admits(r, q) && slices.ContainsFunc(r.Resolvers, hasName)
+		},
 	}
 )
 
-type lockout struct {
-	permission
-	client netip.Addr
+// ForwardedSuffixes returns those that have an upstream, sorted. "" stands for all other names.
+func ForwardedSuffixes(cfg config.DNS) (all []string) {
+	for _, upstream := range cfg.Resolvers {
+		all = append(all, upstream.Suffix)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
-// noteLockout takes a client that was refused for lack of a permission.
-func (s *Server) noteLockout(p *policy, client netip.Addr, lacks permission) {
-	client = client.Unmap()
-	if earlier := p.earlier[lacks.key]; earlier == nil || !lacks.admits(earlier, client) {
+type lockout struct {
+	permission
+	request
+}
+
+// noteLockout takes a query that was refused, perhaps for lack of a permission.
+func (s *Server) noteLockout(p *policy, q *query, lacks permission) {
+	asked := request{q.from.Addr().Unmap(), q.Question.Name}
+	if earlier := p.earlier[lacks.key]; earlier == nil || !lacks.admits(earlier, asked) || lacks.admits(p.rules, asked) {
 		return
 	}
-	if subnet, near := s.nearSubnet(client); near && s.lockouts.limit.Allow() {
-		s.lockouts.latest.Store(&lockout{lacks, client})
-		s.lockouts.raised.Raise(problem.LockedOut.With(problem.Lockout{Key: lacks.key, Client: client, Subnet: subnet}))
+	if subnet, near := s.nearSubnet(asked.client); near && s.lockouts.limit.Allow() {
+		s.lockouts.latest.Store(&lockout{lacks, asked})
+		s.lockouts.raised.Raise(problem.LockedOut.With(problem.Lockout{Key: lacks.key, Client: asked.client, Subnet: subnet}))
 	}
 }
 
@@ -71,7 +96,7 @@ func (s *Server) nearSubnet(client netip.Addr) (netip.Prefix, bool) {
 
 // problems returns the problem of these clients, unless the latest one is admitted again.
 func (l *lockouts) problems(p *policy) []problem.Problem {
-	if out := l.latest.Load(); out != nil && out.admits(p.rules, out.client) {
+	if out := l.latest.Load(); out != nil && out.admits(p.rules, out.request) {
 		l.raised.Replace(nil)
 	}
 	return l.raised.Problems()
@@ -87,8 +112,8 @@ func (s *Server) RecallPermissions(before config.DNS) {
 func earlierRules(before *policy, next *local.Rules) map[string]*local.Rules {
 	earlier := map[string]*local.Rules{}
 	maps.Copy(earlier, before.earlier)
-	for _, p := range []permission{toQuery, toRecurse} {
-		if before.rules != nil && !slices.Equal(p.list(before.rules), p.list(next)) {
+	for _, p := range []permission{toQuery, toRecurse, toForward} {
+		if before.rules != nil && !p.isSame(before.rules, next) {
 			earlier[p.key] = before.rules
 		}
 	}

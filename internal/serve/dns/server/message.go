@@ -124,7 +124,7 @@ func (s *Server) handle(raw, buf []byte, from netip.AddrPort, tcp bool) result {
 	switch {
 	case !p.rules.MayQuery(from.Addr()):
 		if question.Qclass == dns.ClassINET { // the self-check has another class, and is no client
-			s.noteLockout(p, from.Addr(), toQuery)
+			s.noteLockout(p, q, toQuery)
 		}
 		return respond(dns.RcodeRefused, errNotAllowed)
 	case sig != nil:
@@ -157,7 +157,9 @@ func (s *Server) handle(raw, buf []byte, from netip.AddrPort, tcp bool) result {
 	if q.Error = answer.Reason; answer.Rcode == dns.RcodeRefused {
 		if q.Error = refusal(q, up); q.Error == errNoRecursion {
 			s.noteRefusal(p, from.Addr())
-			s.noteLockout(p, from.Addr(), toRecurse)
+			s.noteLockout(p, q, toRecurse)
+		} else if q.Error == errNotOurs && q.RD {
+			s.noteLockout(p, q, toForward)
 		}
 	}
 	return result{table: true, response: q.pack(buf, &dns.Msg{

@@ -104,6 +104,41 @@ func TestLockouts(t *testing.T) {
 	})
 }
 
+// TestRemovedResolver: a refusal is a problem only if that name had an upstream before the change, and until it has one again.
+func TestRemovedResolver(t *testing.T) {
+	forwarding := func(suffixes ...string) config.DNS {
+		cfg := config.DNS{MaxIPNum: 8}
+		for _, suffix := range suffixes {
+			upstream := dnstest.Resolvers(netip.AddrPortFrom(dnstest.Loopback, 1))[0]
+			upstream.Suffix = suffix
+			cfg.Resolvers = append(cfg.Resolvers, upstream)
+		}
+		return cfg
+	}
+	lockout := []string{"locked-out a change of resolver"}
+	for name, c := range map[string]struct {
+		before, after config.DNS
+		want          []string
+	}{
+		"all upstreams":   {forwarding(""), forwarding(), lockout},
+		"the general one": {forwarding("", "example.com"), forwarding("example.com"), lockout},
+		"its suffix":      {forwarding("example.org"), forwarding(), lockout},
+		"another suffix":  {forwarding("example.com"), forwarding(), nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			view := dnstest.Table(t, dnstest.House)
+			s := New(Config{Log: quiet(), DNS: c.before}, func() *catalog.View { return view })
+			s.Change(c.after, "")
+			query := dnstest.Question("www.example.org.", dns.TypeA)
+			query.RecursionDesired = true
+			s.handle(dnstest.Pack(t, query), nil, netip.AddrPortFrom(dnstest.Loopback, 5353), false)
+			problemtest.Want(t, s.Problems, c.want...)
+			s.Change(c.before, "")
+			problemtest.Want(t, s.Problems)
+		})
+	}
+}
+
 // Programs on the host itself are clients, too. The daemon's self-check is not a client.
 func TestLockoutsOfLoopback(t *testing.T) {
 	for _, client := range []string{"127.0.0.1", "::1"} {
