@@ -258,7 +258,7 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.is(journal.Healthy) {
 			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.is(journal.Healthy) }
 			resolved := "Resolved at " + s.clock(e.Time)
-			if incidentEnd.Sub(e.Time) > slowTakeover { // clients have failed for longer
+			if incidentEnd.Sub(e.Time) > moment { // clients have failed for longer
 				resolved = "The check on " + e.Name + " has passed since " + s.clock(e.Time)
 			}
 			if e.run.from.After(r.Time) { // the first result of a daemon has no entry if it passes
