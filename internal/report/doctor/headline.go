@@ -57,30 +57,8 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 		}
 	}
 	v.Causes = distinctCauses(causes)
-	v.Also = a.possibleCauses(v.Causes)
+	v.Also = a.possibleCauses(v.Causes, v.Since)
 	return v
-}
-
-// possibleCauses returns the findings on the hosts of some causes that may be behind them: a file that is
-// not in use, and new warnings about a service of which only its client check says why it fails.
-func (a Assessment) possibleCauses(causes []Finding) (all []Finding) {
-	isExplained := slices.ContainsFunc(causes, func(c Finding) bool { return !isSymptom(c.Code) })
-	for _, f := range a.listed {
-		sharesHost := func(cause Finding) bool { return slices.ContainsFunc(f.hosts, cause.IsOn) }
-		mayBeBehind := func(cause Finding) bool {
-			return sharesHost(cause) && (f.Code == problem.FileRefused.Code || !isExplained && f.isWarningBeside(cause))
-		}
-		if slices.ContainsFunc(causes, mayBeBehind) && len(all) < maxCauses {
-			all = append(all, f)
-		}
-	}
-	return all
-}
-
-// isWarningBeside reports whether a fault of a listener or a database has begun together with the failure of its client check.
-func (f Finding) isWarningBeside(check Finding) bool {
-	isOfServer := f.Kind == problem.KindListener || f.Kind == problem.KindDatabase
-	return isOfServer && f.Alias == check.Alias && f.Severity() >= problem.Warning && f.Since.Sub(check.Since).Abs() <= noticedTogether
 }
 
 // ClusterNews returns the news about all subjects. It is nil if there is none, or if a finding about

@@ -133,11 +133,16 @@ func TestWarningBesideClientCheck(t *testing.T) {
 		"web-1 clients-reset listener=front alias=shop since=02:00:00":  false,
 		"web-2 clients-reset listener=front alias=shop since=03:29:10":  false,
 		"web-1 clients-reset listener=front alias=queue since=03:29:10": false,
+		"web-1 only-backups listener=tested since=03:29:10":             true,
+		"web-1 only-backups listener=other since=03:29:10":              false,
+		"web-2 check-fails alias=shop since=03:28:58":                   true,
+		"web-2 check-fails alias=shop since=02:00:00":                   false,
 		"web-1 database-mistake alias=shop since=03:29:10":              true,
 		"web-1 fails-at-times alias=shop since=03:29:10":                false,
 	} {
 		s := newStory(t)
 		s.read("raise web-1 unreached alias=shop since=03:29:00")
+		s.read(`facts web-1 {"listeners":[{"name":"tested","tested_by":["shop"]},{"name":"other"}]}`)
 		s.read("raise " + warning)
 		s.outcome()
 		if v := Assess(s.Cluster).Verdict(); len(v.Causes) != 1 || len(v.Also) == 1 != isTold {
@@ -170,5 +175,21 @@ func TestMissingHeaderBesideClientCheck(t *testing.T) {
 		if advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(advice, repairFirst) != explains {
 			t.Errorf("%s: %s", detail, advice)
 		}
+	}
+}
+
+// TestFailedCheckBesideTakeover: the verdict says why the service has left its host.
+func TestFailedCheckBesideTakeover(t *testing.T) {
+	s := newStory(t)
+	s.read("service shop web-1:inactive web-2:starting")
+	s.read("raise web-1 check-fails alias=shop since=03:29:00")
+	s.outcome()
+	a := Assess(s.Cluster)
+	causes := a.Verdict().Causes
+	if len(causes) != 1 || causes[0].Code != problem.TakingOver.Code {
+		t.Fatalf("the causes are %v", causes)
+	}
+	if also := a.possibleCauses(causes, s.Now.Add(-time.Minute)); len(also) != 1 || also[0].Code != problem.CheckFails.Code {
+		t.Errorf("got %v", also)
 	}
 }

@@ -1,0 +1,47 @@
+package doctor
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/problem"
+)
+
+// This file finds what a verdict says after its causes, as "Also".
+
+// possibleCauses returns the findings that may be behind the causes of a state, which began at a time. One is a file that
+// is not in use on their hosts. The others count only if no cause says more than that tests fail, or that a host takes over.
+func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Finding) {
+	isExplained := slices.ContainsFunc(causes, func(c Finding) bool { return !isSymptom(c.Code) && c.Code != problem.TakingOver.Code })
+	for _, f := range a.listed {
+		mayBeBehind := func(cause Finding) bool {
+			switch sharesHost := slices.ContainsFunc(f.hosts, cause.IsOn); {
+			case f.Code == problem.FileRefused.Code:
+				return sharesHost
+			case isExplained:
+				return false
+			case f.Code == problem.CheckFails.Code: // on any host: that may be why the service has left it
+				return f.Alias == cause.Alias && !began.IsZero() && f.Since.Sub(began).Abs() <= noticedTogether
+			default:
+				return sharesHost && isSymptom(cause.Code) && a.isWarningBeside(f, cause)
+			}
+		}
+		if slices.ContainsFunc(causes, mayBeBehind) && len(all) < maxCauses {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// isWarningBeside reports whether a fault of a listener or a database has begun together with the failure of its client check.
+func (a Assessment) isWarningBeside(f, check Finding) bool {
+	isTestedAt := func(host netip.Addr) bool {
+		return slices.ContainsFunc(a.Member(host).Facts.Listeners, func(l Listener) bool {
+			return f.IsOfListener(l.Name) && slices.Contains(l.TestedBy, check.Alias)
+		})
+	}
+	isOfServer := f.Kind == problem.KindListener || f.Kind == problem.KindDatabase
+	isOfService := f.Alias == check.Alias || slices.ContainsFunc(check.hosts, isTestedAt)
+	return isOfServer && isOfService && f.Severity() >= problem.Warning && f.Since.Sub(check.Since).Abs() <= noticedTogether
+}
