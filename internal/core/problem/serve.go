@@ -54,6 +54,10 @@ var (
 		Title: "since a change of {key}, DNS on {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
 		Remedy: "Correct {key} in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
 	})
+	ForwardsNoMore = LockedOut.If("the key is `resolver`", Row{
+		Title:  "since a change of {key}, DNS on {host} refuses names that it has forwarded before",
+		Remedy: "Restore the servers that {key} has lost in the file there, and reload. If that was intended, correct these clients, or restart the daemon to end this warning.",
+	})
 	NoUpstream = Define[Upstreams](Row{
 		Code: "no-upstream", Kind: KindUpstream, Severity: Info, Spread: Shared, Alert: "MurakumoUpstreamDown",
 		Title: "no response in time from the DNS server {upstreams} on {host}", Reason: "{errors}",

@@ -4,9 +4,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync/atomic"
-
-	"github.com/miekg/dns"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
@@ -24,6 +23,7 @@ type lockouts struct {
 // permission is a key of the configuration that admits queries.
 type permission struct {
 	key    string
+	row    problem.Typed[problem.Lockout]
 	isSame func(a, b *local.Rules) bool
 	admits func(*local.Rules, request) bool
 }
@@ -37,23 +37,34 @@ type request struct {
 var (
 	toQuery = permission{
 		key:    "allow-query",
+		row:    problem.LockedOut,
 		isSame: func(a, b *local.Rules) bool { return slices.Equal(a.AllowQuery, b.AllowQuery) },
 		admits: func(r *local.Rules, q request) bool { return r.MayQuery(q.client) },
 	}
 	toRecurse = permission{
 		key:    "allow-recursion",
+		row:    problem.LockedOut,
 		isSame: func(a, b *local.Rules) bool { return slices.Equal(a.AllowRecursion, b.AllowRecursion) },
 		admits: func(r *local.Rules, q request) bool { return r.MayQuery(q.client) && r.MayRecurse(q.client) },
 	}
 	toForward = permission{
 		key:    "resolver",
+		row:    problem.ForwardsNoMore,
 		isSame: func(a, b *local.Rules) bool { return slices.Equal(ForwardedSuffixes(a.DNS), ForwardedSuffixes(b.DNS)) },
 		admits: func(r *local.Rules, q request) bool {
-			hasName := func(upstream config.Resolver) bool { return dns.IsSubDomain(upstream.Suffix+".", q.name) }
+			hasName := func(upstream config.Resolver) bool { return hasSuffix(q.name, upstream.Suffix) }
 			return toRecurse.admits(r, q) && slices.ContainsFunc(r.Resolvers, hasName)
 		},
 	}
 )
+
+// hasSuffix reports whether a name ends with the labels of a suffix. It allocates nothing: each refused query can come here.
+func hasSuffix(name, suffix string) bool {
+	name = strings.TrimSuffix(name, ".")
+	at := len(name) - len(suffix)
+	isAtLabel := at == 0 || at > 0 && name[at-1] == '.'
+	return suffix == "" || isAtLabel && strings.EqualFold(name[at:], suffix)
+}
 
 // ForwardedSuffixes returns those that have an upstream, sorted. "" stands for all other names.
 func ForwardedSuffixes(cfg config.DNS) (all []string) {
@@ -77,7 +88,7 @@ func (s *Server) noteLockout(p *policy, q *query, lacks permission) {
 	}
 	if subnet, near := s.nearSubnet(asked.client); near && s.lockouts.limit.Allow() {
 		s.lockouts.latest.Store(&lockout{lacks, asked})
-		s.lockouts.raised.Raise(problem.LockedOut.With(problem.Lockout{Key: lacks.key, Client: asked.client, Subnet: subnet}))
+		s.lockouts.raised.Raise(lacks.row.With(problem.Lockout{Key: lacks.key, Client: asked.client, Subnet: subnet}))
 	}
 }
 

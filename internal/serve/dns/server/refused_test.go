@@ -123,6 +123,7 @@ func TestRemovedResolver(t *testing.T) {
 		"all upstreams":   {forwarding(""), forwarding(), lockout},
 		"the general one": {forwarding("", "example.com"), forwarding("example.com"), lockout},
 		"its suffix":      {forwarding("example.org"), forwarding(), lockout},
+		"part of a label": {forwarding("ample.org"), forwarding(), nil},
 		"another suffix":  {forwarding("example.com"), forwarding(), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -130,8 +131,10 @@ func TestRemovedResolver(t *testing.T) {
 			s := New(Config{Log: quiet(), DNS: c.before}, func() *catalog.View { return view })
 			s.Change(c.after, "")
 			query := dnstest.Question("www.example.org.", dns.TypeA)
-			query.RecursionDesired = true
-			s.handle(dnstest.Pack(t, query), nil, netip.AddrPortFrom(dnstest.Loopback, 5353), false)
+			for _, query.RecursionDesired = range []bool{false, true} { // the first one was never forwarded
+				problemtest.Want(t, s.Problems)
+				s.handle(dnstest.Pack(t, query), nil, netip.AddrPortFrom(dnstest.Loopback, 5353), false)
+			}
 			problemtest.Want(t, s.Problems, c.want...)
 			s.Change(c.before, "")
 			problemtest.Want(t, s.Problems)
