@@ -174,8 +174,7 @@ func (s Service) Needs(host netip.Addr, gone []netip.Addr) (Outlook, bool) {
 	}
 	others := slices.DeleteFunc(slices.Clone(gone), func(a netip.Addr) bool { return a == host })
 	s.Quorum = s.Quorum.Without(others...)
-	isAtWork := own.HasDuty() || own.Role == Stopping
-	if !s.Stuck && !isAtWork { // the other standbys take over when the work of another host has ended
+	if !s.Stuck && !own.HoldsUp && !own.HasDuty() { // the other standbys take over when the work of another host has ended
 		s.Blocked = false
 	}
 	// Without a quorum, the active host goes on only while it hears all other candidates.

@@ -53,7 +53,7 @@ func cluster(t *testing.T, hosts string) (s Service, drained []netip.Addr) {
 			case "unhealthy":
 				isCandidate = true
 			case "stopping":
-				isCandidate, c.Role, s.Blocked = true, Stopping, true
+				isCandidate, c.Role, c.HoldsUp, s.Blocked = true, Stopping, true, true
 			case "stuck":
 				s.Stuck = true
 			case "other":

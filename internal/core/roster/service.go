@@ -51,6 +51,8 @@ type Candidate struct {
 	Broken bool
 	// HeldBack reports that the host leaves the service to another one during a move. Package doctor sets it.
 	HeldBack bool
+	// HoldsUp reports that the other hosts wait for a hook or a unit of this one. Package doctor sets it.
+	HoldsUp bool
 	// ServesNobody reports that a fault keeps all clients from the host, although the table may call
 	// it healthy. Package doctor sets it.
 	ServesNobody bool

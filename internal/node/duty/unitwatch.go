@@ -369,7 +369,7 @@ func (u *units) problems() (all []problem.Problem) {
 	harm := u.harm()
 	if u.busy != nil {
 		work := *u.busy
-		work.Journaled = harm.Code != "" // a restart is a part of that harm
+		work.Journaled = harm.Code != "" && work.Code == problem.UnitStarting.Code // that harm names a slow start
 		all = append(all, work)
 	}
 	if harm.Code != "" && len(cfg.Units) > 0 {

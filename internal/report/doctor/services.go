@@ -95,8 +95,10 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 		switch {
 		case i.effect.Effect == problem.Blocks && i.isWork() && hasActive && at >= 0 && s.Candidates[at].Role != roster.Stopping:
 			// Others wait only for a release. The work of the active host ends with its life.
+		case i.effect.Effect == problem.Blocks && i.isWork() && at >= 0:
+			s.Blocked, s.Candidates[at].HoldsUp = true, true
 		case i.effect.Effect == problem.Blocks:
-			s.Blocked, s.Stuck = true, s.Stuck || !i.isWork()
+			s.Blocked, s.Stuck = true, true
 		case at < 0 || s.Candidates[at].Readiness == roster.NotKnown:
 		case i.effect.Effect == problem.Stops:
 			s.Candidates[at].Readiness = roster.Unable

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -87,10 +88,12 @@ func (x *search) failsAtAddress(f, check *fault) bool {
 	})
 }
 
+var closedConnection = regexp.MustCompile(`(?i)\b(EOF|reset|closed the connection|broken pipe|empty reply)\b`)
+
 // turnsAway reports whether the fault of a degraded listener keeps out the testers of a check.
 // A missing PROXY header may spare them, so it does only if their connections were closed.
 func (f *fault) turnsAway(check *fault) bool {
-	wasClosed := strings.Contains(check.Arguments["detail"], "EOF") || strings.Contains(check.Arguments["detail"], "connection reset")
+	wasClosed := closedConnection.MatchString(check.Arguments["detail"])
 	return slices.Contains(problem.OfNewClients, f.Code) || f.Code == problem.NoProxyHeader.Code && wasClosed
 }
 

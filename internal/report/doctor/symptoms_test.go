@@ -167,7 +167,7 @@ func TestLockoutBesideClientCheck(t *testing.T) {
 
 // TestMissingHeaderBesideClientCheck: it explains only a check whose connections are closed.
 func TestMissingHeaderBesideClientCheck(t *testing.T) {
-	for detail, explains := range map[string]bool{"EOF": true, "503": false} {
+	for detail, explains := range map[string]bool{"EOF": true, "Reset": true, "503": false} {
 		s := newStory(t)
 		s.read("raise web-1 no-proxy-header listener=front alias=shop")
 		s.read("raise web-1 unreached alias=shop detail=" + detail)
@@ -183,13 +183,10 @@ func TestFailedCheckBesideTakeover(t *testing.T) {
 	s := newStory(t)
 	s.read("service shop web-1:inactive web-2:starting")
 	s.read("raise web-1 check-fails alias=shop since=03:29:00")
+	s.read(`facts web-1 {"lasting": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:00Z"}]}`)
 	s.outcome()
-	a := Assess(s.Cluster)
-	causes := a.Verdict().Causes
-	if len(causes) != 1 || causes[0].Code != problem.TakingOver.Code {
-		t.Fatalf("the causes are %v", causes)
-	}
-	if also := a.possibleCauses(causes, s.Now.Add(-time.Minute)); len(also) != 1 || also[0].Code != problem.CheckFails.Code {
-		t.Errorf("got %v", also)
+	told := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
+	if !strings.Contains(told, "Cause: web-2 is taking over") || !strings.Contains(told, "Also: the check of shop fails on web-1") {
+		t.Error(told)
 	}
 }

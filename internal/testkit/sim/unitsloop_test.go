@@ -279,7 +279,34 @@ func TestSlowUnitsAreNamed(t *testing.T) {
 		time.Sleep(time.Minute)
 		history := historySince(t, c.Hosts[2], began)
 		wantWords(t, history, "meanwhile: the unit mount of mysql-server is stopping on server-01", "meanwhile: the unit server of mysql-server is starting on server-02")
+		if wrong, overlaps := runsOn(c, c.Hosts[1]), c.UnitOverlaps(); wrong != "" || overlaps != nil {
+			t.Errorf("%s; overlaps: %q", wrong, overlaps)
+		}
 		return c.Hosts[1]
+	})
+}
+
+// TestNoRebootDuringStop: a host has given up a unit that keeps dying, and still stops the others.
+func TestNoRebootDuringStop(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		failed := c.Hosts[0]
+		failed.EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 40 * time.Second })
+		crashLoop(t, failed, 200*time.Millisecond, 3)
+		time.Sleep(10 * time.Second)
+		wantWords(t, drainRefusals(t, failed), "DO NOT STOP THIS HOST")
+		return c.Hosts[1]
+	})
+}
+
+// TestSlowStopDuringRestart: a unit dies, and the one after it has to stop first. The history names both.
+func TestSlowStopDuringRestart(t *testing.T) {
+	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, began := c.Hosts[0], time.Now()
+		active.EditUnit("server", func(u *sim.Unit) { u.StopTakes = 40 * time.Second })
+		active.EditUnit("mount", kill)
+		time.Sleep(2 * time.Minute)
+		wantWords(t, historySince(t, c.Hosts[2], began), "the unit mount", "meanwhile: the unit server of mysql-server is stopping")
+		return active
 	})
 }
 
