@@ -248,6 +248,25 @@ func TestServedBetweenResets(t *testing.T) {
 	})
 }
 
+// TestLateConnectionsEndNoOutage: clients that have waited get through to a backend that its check keeps from all new ones.
+func TestLateConnectionsEndNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+		s.populate()
+		s.pool.Update([]Endpoint{{Addr: netip.MustParseAddrPort("10.0.0.20:8000"), Weight: 1, Checked: true}})
+		b, began := s.pool.Backends()[0], time.Now()
+		s.pool.SetHealth(b, errors.New("timed out"))
+		for range 2 {
+			time.Sleep(time.Second)
+			s.connected(b, began)
+			s.noBackend(netip.AddrPort{}, 0)
+		}
+		if p := s.problems()[0]; p.Harm() != problem.AllClients {
+			t.Errorf("%+v", p)
+		}
+	})
+}
+
 // TestRemedyNamesLastBackend: the backend that has served last is the one to repair, and not one that has been dead for long.
 func TestRemedyNamesLastBackend(t *testing.T) {
 	for last := range 2 {

@@ -24,12 +24,13 @@ const maxReasons = 3
 // backendProblems returns the backends that get no clients, and one more problem if no backend is left, or only
 // a backup. That one explains the others. They go on meanwhile, so none seems to be over.
 func (s *service) backendProblems() []problem.Problem {
-	v := survey{cfg: s.cfg.Load(), servesAtTimes: s.relapses.goOn(time.Now())}
+	v, hasJustServed := survey{cfg: s.cfg.Load()}, s.relapses.goOn(time.Now())
 	unresolved := s.unresolvedBackends(v.cfg)
 	for _, b := range s.pool.Backends() {
 		state := s.pool.State(b)
 		v.addBackend(b, state, unresolved[state.Name].why)
 		v.addFlaky(b, state)
+		v.servesAtTimes = v.servesAtTimes || hasJustServed && state.Status != "unhealthy" // such a one gets no new client
 	}
 	for _, b := range v.cfg.Backends {
 		if lookup, hasFailed := unresolved[b.HostPort()]; hasFailed {
@@ -208,7 +209,7 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	to := v.cfg.To.Name
 	absent := v.absent
 	if len(absent) == 0 {
-		absent = []absence{{reason: "this host knows no healthy address of " + to, repair: fmt.Sprintf("Find out why %s has none. A listener does not follow a cname.", to)}}
+		absent = []absence{{reason: "this host knows no healthy address of " + to, repair: fmt.Sprintf("Find out why %s has none: its hosts can be away or unhealthy. A listener does not follow a cname.", to)}}
 	}
 	var reasons []string
 	first := absent[0] // to repair: the one that has failed last, and so has served last
