@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
 
@@ -15,11 +16,22 @@ import (
 // mentionChange adds to an incident the reload that has changed the settings of a subject just before a harm to it, and returns it; nil: there is none.
 // It is no reason: clients may have been served after it.
 func (t *timeline) mentionChange(in *Incident, r *record) *Event {
-	concerns := func(key string) bool { return isKeyOf(key, r.subject) }
-	isChange := func(e *Event) bool {
-		return e.Node == r.event.Node && e.is(journal.Reloaded) && slices.ContainsFunc(e.Entry.Keys, concerns)
+	return t.mentionReload(in, r.reason(), func(key string) bool { return isKeyOf(key, r.subject) })
+}
+
+// mentionTestedChange does the same for an outage that only a client check explains. Any listener may have served its tests.
+func (s *story) mentionTestedChange(in *Incident, first Reason) {
+	if slices.Contains(problem.OfClientChecks, problem.Code(first.problem)) {
+		s.mentionReload(in, first, func(key string) bool { return isBelow(key, "proxy") })
 	}
-	e := last(during(t.events[""], span{r.from.Add(-calm), r.from.Add(lookDelay)}), isChange)
+}
+
+// mentionReload adds the last reload of certain keys just before a reason, on its host.
+func (t *timeline) mentionReload(in *Incident, r Reason, concerns func(key string) bool) *Event {
+	isChange := func(e *Event) bool {
+		return e.Node == r.Node && e.is(journal.Reloaded) && slices.ContainsFunc(e.Entry.Keys, concerns)
+	}
+	e := last(during(t.events[""], span{r.Time.Add(-calm), r.Time.Add(lookDelay)}), isChange)
 	if e != nil {
 		keys := brief(keysOf(selected(e.Entry.Keys, concerns), ""))
 		in.Again = append(in.Again, fmt.Sprintf("At %s, a reload on %s changed %s. Nothing proves that it is the cause", t.clock(e.Time), e.Name, keys))

@@ -35,7 +35,7 @@ func (t *timeline) localHarms(alias string) (all []*record) {
 // harmIncidents returns one incident for the harms with one cause that began together, or kept returning.
 // A harm of one subject that goes on without a pause stays one incident, whatever its cause and its host become.
 // Several subjects have one length, so a cause that may harm only some of them begins another incident,
-// and subjects that recover at another time have their own.
+// and subjects that fail or recover at another time have their own.
 func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*Incident) {
 	slices.SortStableFunc(harms, func(a, b *record) int { return a.from.Compare(b.from) })
 	var groups []*harmGroup
@@ -51,7 +51,7 @@ func (t *timeline) harmIncidents(harms []*record, troubles []*trouble) (all []*I
 		g.add(r)
 	}
 	for _, g := range groups {
-		for _, part := range g.byEnds() {
+		for _, part := range g.byTimes() {
 			all = append(all, t.harmIncident(part, troubles))
 		}
 	}
@@ -73,16 +73,16 @@ func newHarmGroup(first *record) *harmGroup {
 	return &harmGroup{span: first.span, first: first, latest: map[availability.Subject]*record{}, continued: map[*record]*record{}}
 }
 
-// byEnds divides a group into those whose subjects have recovered together, or have not recovered.
-func (g *harmGroup) byEnds() (parts []*harmGroup) {
+// byTimes divides a group into those whose subjects have failed together, and have recovered together or not at all.
+func (g *harmGroup) byTimes() (parts []*harmGroup) {
 	partOf := map[availability.Subject]*harmGroup{}
 	for _, r := range g.records {
-		endsAlike := func(part *harmGroup) bool {
-			return g.latest[part.first.subject].to.Sub(g.latest[r.subject].to).Abs() < atOnce
+		isAlike := func(part *harmGroup) bool {
+			return r.from.Sub(part.from) < atOnce && g.latest[part.first.subject].to.Sub(g.latest[r.subject].to).Abs() < atOnce
 		}
 		part := partOf[r.subject]
 		if part == nil {
-			part = last(parts, endsAlike)
+			part = last(parts, isAlike)
 		}
 		if part == nil {
 			part = newHarmGroup(r)

@@ -157,7 +157,7 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
 		hitsName := p.Alias != "" && stories[0].dutiless && trouble.failsAllNames()
 		if hitsName || !ofOther && slices.ContainsFunc(trouble.hosts, has) {
-			in := troubleIncident(trouble, stories)
+			in := t.troubleIncident(trouble, stories)
 			in.Unsure = in.Unsure || hitsName || trouble.MayHarm && (p.Alias == "" || trouble.Alias == p.Alias)
 			all = append(all, in)
 		}

@@ -226,11 +226,14 @@ func union(a, b []netip.Addr) []netip.Addr {
 
 // troubleIncident returns a trouble as an incident. If it is a fault of a path to or from a host that served an
 // alias, or keeps that host from testing its service, only the clients know whether they were out.
-func troubleIncident(p *trouble, stories []*story) *Incident {
+func (t *timeline) troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
 	in := &Incident{Title: p.text, Times: p.times, Noticed: true, Events: shown(p.events), span: p.span, listener: p.Arguments["listener"]}
 	if p.Alias != "" {
 		in.Aliases = []string{p.Alias}
+	}
+	if p.Code == problem.NoVoters.Code { // the hosts beyond a cut may have had one
+		in.Title = "as seen from " + brief(t.names(p.hosts)) + ", " + in.Title
 	}
 	if in.isGlitch() { // it was over when it was noticed
 		in.Title = strings.Replace(in.Title, problem.HasFailedLately, "failed for a moment", 1)

@@ -164,6 +164,8 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	in := s.newIncident(o.span, slices.Concat(reasons, s.departures(o), delays, s.heldBack(o))...)
 	if listeners != nil {
 		s.mentionChange(in, listeners[0])
+	} else {
+		s.mentionTestedChange(in, o.reasons[0])
 	}
 	in.Again = append(in.Again, s.unseenTexts(o)...)
 	if e := s.secondError(o); e != nil {

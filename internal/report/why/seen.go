@@ -143,6 +143,7 @@ func (s *story) saw(w *watch, e *Event) {
 		w.lose(e.Node, e.began(), Reason{Code: Silence, Node: w.node}, false)
 	case status == journal.Inactive || e.is(journal.Left):
 		w.to, w.end, w.released, w.withdrawn = e.Time, s.seenRelease(e), true, e.Entry.Cause.Is(cause.Withdrawn)
+		w.unwatched = w.unwatched && w.watchers[e.Node] == nil // one watcher is enough, whichever others have stopped
 		if w.sick != nil && w.end.Code != Unknown && w.to.Sub(w.sick.from) < time.Second {
 			w.sick.why = w.end
 		}

@@ -289,7 +289,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 // sayLastOutage says how long clients were out the last time, and what the sentences before lack of its reasons.
 func (p *present) sayLastOutage(outages []*outage, told Reason) {
 	o := last(outages, func(o *outage) bool { return !o.lasts() && !o.unsure })
-	if o == nil {
+	if o == nil || p.goesOn(o) {
 		return
 	}
 	before, reasons := "", []string{}
@@ -310,6 +310,12 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, isSampled || p.mayBeShorter(o)), p.clock(o.to))
 	}
 	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), shell.Word(p.Alias))
+}
+
+// goesOn reports whether the service has been down since well before the end that the journals give an outage.
+// They are seconds older than its state if a dead host was asked for its own.
+func (p *present) goesOn(o *outage) bool {
+	return p.news != nil && p.news.State == availability.Down && !p.news.Since.IsZero() && o.to.Sub(p.news.Since) > moment
 }
 
 func isBarred(c roster.Candidate) bool { return barredWords(c) != "" }

@@ -71,6 +71,7 @@ type present struct {
 	*story
 	Facts
 	findings []doctor.Finding
+	news     *doctor.Verdict // see [Answer.News]
 	summary  []string
 }
 
@@ -87,9 +88,9 @@ func Explain(f Facts) Answer {
 	if next, found := p.failover().Next(); found && service.HasDuty() && next.Readiness == roster.Ready {
 		a.Next = next.Address
 	}
-	a.News = f.Assessment.News(func(s availability.Subject) bool { return s == availability.OfService(f.Alias) })
+	p.news = f.Assessment.News(func(s availability.Subject) bool { return s == availability.OfService(f.Alias) })
 	p.summarize()
-	a.Summary = p.summary
+	a.News, a.Summary = p.news, p.summary
 	return a
 }
 

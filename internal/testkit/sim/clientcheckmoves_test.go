@@ -341,3 +341,18 @@ func TestTakeoverThatHelpsNobody(t *testing.T) {
 		return next
 	})
 }
+
+// TestLastingOutageIsNotPast: the active host dies during an outage, and the next one fails its clients, too.
+// An explanation that waits for the dead host meanwhile does not say that the outage is over.
+func TestLastingOutageIsNotPast(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		time.Sleep(noticed)
+		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Refused })
+		time.Sleep(12 * time.Second)
+		c.Hosts[0].Kill()
+		for died := time.Now(); time.Since(died) < 20*time.Second; time.Sleep(100 * time.Millisecond) {
+			wantWords(t, whyText(t, c.Hosts[2]), "!was down")
+		}
+		return c.Hosts[1]
+	})
+}
