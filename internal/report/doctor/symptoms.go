@@ -88,7 +88,7 @@ func (x *search) failsAtAddress(f, check *fault) bool {
 	})
 }
 
-var closedConnection = regexp.MustCompile(`(?i)\b(EOF|reset|closed the connection|broken pipe|empty reply)\b`)
+var closedConnection = regexp.MustCompile(`(?i)\b(EOF|connection reset|connection was closed|closed the connection|broken pipe|empty reply)\b`)
 
 // turnsAway reports whether the fault of a degraded listener keeps out the testers of a check.
 // A missing PROXY header may spare them, so it does only if their connections were closed.

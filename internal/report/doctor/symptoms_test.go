@@ -167,7 +167,7 @@ func TestLockoutBesideClientCheck(t *testing.T) {
 
 // TestMissingHeaderBesideClientCheck: it explains only a check whose connections are closed.
 func TestMissingHeaderBesideClientCheck(t *testing.T) {
-	for detail, explains := range map[string]bool{"EOF": true, "Reset": true, "503": false} {
+	for detail, explains := range map[string]bool{"EOF": true, "/password/reset": false, "503": false} {
 		s := newStory(t)
 		s.read("raise web-1 no-proxy-header listener=front alias=shop")
 		s.read("raise web-1 unreached alias=shop detail=" + detail)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -19,10 +20,13 @@ func (t *timeline) mentionChange(in *Incident, r *record) *Event {
 	return t.mentionReload(in, r.reason(), func(key string) bool { return isKeyOf(key, r.subject) })
 }
 
-// mentionTestedChange does the same for an outage that only a client check explains. Any listener may have served its tests.
+// mentionTestedChange does the same for an outage that only a client check explains. A listener that has left its address may have served the tests.
 func (s *story) mentionTestedChange(in *Incident, first Reason) {
+	concerns := func(key string) bool {
+		return isKeyOf(key, availability.OfService(s.alias)) || isBelow(key, "proxy") && strings.HasSuffix(key, ".listen")
+	}
 	if slices.Contains(problem.OfClientChecks, problem.Code(first.problem)) {
-		s.mentionReload(in, first, func(key string) bool { return isBelow(key, "proxy") })
+		s.mentionReload(in, first, concerns)
 	}
 }
 

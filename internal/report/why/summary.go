@@ -313,7 +313,7 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 }
 
 // goesOn reports whether the service has been down since well before the end that the journals give an outage.
-// They are seconds older than its state if a dead host was asked for its own.
+// The wait for a dead host makes the other journals seconds older than the state.
 func (p *present) goesOn(o *outage) bool {
 	return p.news != nil && p.news.State == availability.Down && !p.news.Since.IsZero() && o.to.Sub(p.news.Since) > moment
 }

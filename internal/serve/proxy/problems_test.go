@@ -253,7 +253,7 @@ func TestLateConnectionsEndNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
 		s.populate()
-		s.pool.Update([]Endpoint{{Addr: netip.MustParseAddrPort("10.0.0.20:8000"), Weight: 1, Checked: true}})
+		s.pool.Update([]Endpoint{{Addr: netip.MustParseAddrPort("10.0.0.20:8000"), Weight: 1, Checked: true}, {Addr: netip.MustParseAddrPort("10.0.0.21:8000")}})
 		b, began := s.pool.Backends()[0], time.Now()
 		s.pool.SetHealth(b, errors.New("timed out"))
 		for range 2 {

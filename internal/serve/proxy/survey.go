@@ -30,7 +30,7 @@ func (s *service) backendProblems() []problem.Problem {
 		state := s.pool.State(b)
 		v.addBackend(b, state, unresolved[state.Name].why)
 		v.addFlaky(b, state)
-		v.servesAtTimes = v.servesAtTimes || hasJustServed && state.Status != "unhealthy" // such a one gets no new client
+		v.servesAtTimes = v.servesAtTimes || hasJustServed && state.Eligible
 	}
 	for _, b := range v.cfg.Backends {
 		if lookup, hasFailed := unresolved[b.HostPort()]; hasFailed {

@@ -115,7 +115,7 @@ func TestRemovedResolver(t *testing.T) {
 		}
 		return cfg
 	}
-	lockout := []string{"locked-out a change of resolver"}
+	lockout := []string{"locked-out a change of resolver, DNS on HOST refuses names"}
 	for name, c := range map[string]struct {
 		before, after config.DNS
 		want          []string
