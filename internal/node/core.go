@@ -214,6 +214,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Virtual:   func(a netip.Addr) bool { return c.config().HasVIP(a) },
 		Ignores:   func(alias string) bool { return c.duties.IgnoresNeighbours(alias) },
 		Elsewhere: c.whereServed,
+		IsDeaf:    members.IsDeaf,
 	})
 	duties := duty.New(duty.Options{
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,

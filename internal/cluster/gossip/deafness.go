@@ -105,6 +105,9 @@ func (g *Gossip) stayQuiet(ctx context.Context, last time.Time, every time.Durat
 	}
 }
 
+// IsDeaf reports whether this node has found its machine deaf, and has heard no other node since.
+func (g *Gossip) IsDeaf() bool { return g.deafness.proved.Load() }
+
 // endDeafness makes a deaf node talk again, at once.
 func (g *Gossip) endDeafness() {
 	if g.deafness.proved.CompareAndSwap(true, false) {

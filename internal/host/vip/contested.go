@@ -62,11 +62,17 @@ func (m *Manager) contend(h *holding, sent claim, now time.Time) {
 				"address", h.at.Addr(), "interface", m.system.LinkName(h.at.link), "link_address", from.String(), "problem", problem.AddressConflict.Code)
 			break
 		}
-		m.Log.Warn("another machine has a virtual IP of this host, too, so clients may reach that one: stop what holds it there, such as keepalived; this host keeps the address and has announced it again",
+		m.Log.Warn("another machine has a virtual IP of this host, too, so clients may reach that one: stop what holds it there, such as keepalived; this host keeps the address, and announces it again unless it receives nothing",
 			"alias", h.alias, "address", h.at.Addr(), "interface", m.system.LinkName(h.at.link), "link_address", from.String(), "problem", problem.VIPConflict.Code)
 		m.Harmed.Set()
 	}
 	m.wake.Set()
+}
+
+// leavesClients reports whether this host must not call clients away from another machine with the address: they would get no
+// response here. A firewall can drop all of IP and let ARP pass, so that machine does not take this one for deaf, and recalls nobody.
+func (m *Manager) leavesClients(h *holding) bool {
+	return h.contest != nil && m.IsDeaf != nil && m.IsDeaf()
 }
 
 // isNetwork reports whether what has answered for a virtual IP is no machine but the network, see [question]. Some networks answer

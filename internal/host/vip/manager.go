@@ -77,6 +77,8 @@ type Options struct {
 	Ignores func(alias string) bool
 	// Elsewhere returns which other host is active with a virtual IP. It may be nil.
 	Elsewhere func(netip.Addr) Served
+	// IsDeaf reports whether this machine has stopped receiving, and no other host has got through since. It may be nil.
+	IsDeaf func() bool
 }
 
 // Manager holds the virtual IPs of this node. Its methods may be called from any

@@ -236,6 +236,9 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 	if recalls && h.contest != nil && !h.contest.known {
 		h.contest = nil // a deaf machine takes no clients. It would answer when it hears again, just before it releases the address
 	}
+	if !recalls && m.leavesClients(h) { // its announcements stay due
+		return earlier(settled, recallAt)
+	}
 	if h.announce.due(now) || recalls {
 		h.unannounced = nil
 		if err := m.system.Announce(h.at); err != nil && !errors.Is(err, unix.ENETDOWN) { // the log names a link that is down
