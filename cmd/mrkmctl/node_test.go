@@ -81,6 +81,7 @@ func TestNode(t *testing.T) {
 				s := ts.Value("service").(*service)
 				if slices.Equal(args, []string{"down"}) {
 					s.down()
+					ts.Check(needs.Poll(s.expectRefusal))
 					return
 				}
 				ts.Check(s.up())
@@ -167,4 +168,15 @@ func runNode() {
 		fmt.Fprintln(os.Stderr, "node:", err)
 		os.Exit(1)
 	}
+}
+
+// expectRefusal fails while the port accepts connections. A program that another script starts has a copy of the
+// closed socket between its fork and its exec.
+func (s *service) expectRefusal() error {
+	c, err := net.Dial("tcp", s.at)
+	if err != nil {
+		return nil
+	}
+	c.Close()
+	return fmt.Errorf("%s still accepts connections", s.at)
 }
