@@ -149,7 +149,7 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 	case len(f.exposed) > 0:
 		return "", "so " + f.exposure(), f.severityOfExposure()
 	case len(f.quorumless) > 0:
-		return "", "so a failover of " + some(f.quorumless) + " would have no quorum", problem.Warning
+		return "", "so " + some(f.quorumless) + " would have no quorum without the active host", problem.Warning
 	case f.endsName:
 		return "", "so clients get no address", problem.Warning
 	case len(f.held) > 0:

@@ -261,7 +261,7 @@ func TestLateConnectionsEndNoOutage(t *testing.T) {
 			s.connected(b, began)
 			s.noBackend(netip.AddrPort{}, 0)
 		}
-		if p := s.problems()[0]; p.Harm() != problem.AllClients {
+		if p := s.problems()[0]; p.Harm() != problem.AllClients || !strings.Contains(p.Words("srv1", "").Remedy, "give it a weight") {
 			t.Errorf("%+v", p)
 		}
 	})

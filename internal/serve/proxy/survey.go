@@ -225,6 +225,9 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	}
 	if row.Code == problem.NoBackend.Code {
 		reasons = append(reasons, v.waiting...)
+		if first.cause != withoutWeight && slices.ContainsFunc(absent, func(a absence) bool { return a.cause == withoutWeight }) {
+			repair += " If a backend with weight 0 can serve, give it a weight."
+		}
 	}
 	p := row.With(problem.Backends{
 		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: joinReasons(reasons), Repair: repair, Since: since,

@@ -69,7 +69,7 @@ func TestNoVoterToSpare(t *testing.T) {
 		witness.Shutdown()
 		time.Sleep(20 * time.Second)
 
-		const warning = "so a failover of mysql-server would have no quorum"
+		const warning = "so mysql-server would have no quorum without the active host"
 		const outlook = "mysql-server would have no quorum (server-03 stopped)"
 		for _, h := range []*sim.Host{active, standby} {
 			wantWords(t, statusText(t, h), "WARNING: ", warning, "no standby", "server-01 no quorum", "do not stop it")
@@ -221,7 +221,7 @@ func TestDrainedVoterStops(t *testing.T) {
 		witness.Shutdown()
 		time.Sleep(20 * time.Second)
 		for _, h := range c.Hosts[:2] {
-			wantWords(t, statusText(t, h), "WARNING: ", "so a failover of mysql-server would have no quorum")
+			wantWords(t, statusText(t, h), "WARNING: ", "so mysql-server would have no quorum without the active host")
 		}
 		return c.Hosts[0]
 	})
