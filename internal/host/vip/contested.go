@@ -62,7 +62,7 @@ func (m *Manager) contend(h *holding, sent claim, now time.Time) {
 				"address", h.at.Addr(), "interface", m.system.LinkName(h.at.link), "link_address", from.String(), "problem", problem.AddressConflict.Code)
 			break
 		}
-		m.Log.Warn("another machine has a virtual IP of this host, too, so clients may reach that one: stop what holds it there, such as keepalived; this host keeps the address, and announces it again unless it receives nothing",
+		m.Log.Warn("another machine has a virtual IP of this host, too, so clients may reach that one: stop what holds it there, such as keepalived; this host keeps the address and has announced it again",
 			"alias", h.alias, "address", h.at.Addr(), "interface", m.system.LinkName(h.at.link), "link_address", from.String(), "problem", problem.VIPConflict.Code)
 		m.Harmed.Set()
 	}
@@ -70,9 +70,9 @@ func (m *Manager) contend(h *holding, sent claim, now time.Time) {
 }
 
 // leavesClients reports whether this host must not call clients away from another machine with the address: they would get no
-// response here. A firewall can drop all of IP and let ARP pass, so that machine does not take this one for deaf, and recalls nobody.
+// response here. A firewall can drop all of IPv4 and let ARP pass, so that machine does not take this one for deaf, and recalls nobody.
 func (m *Manager) leavesClients(h *holding) bool {
-	return h.contest != nil && m.IsDeaf != nil && m.IsDeaf()
+	return h.contest != nil && h.at.Addr().Is4() && m.IsDeaf != nil && m.IsDeaf()
 }
 
 // isNetwork reports whether what has answered for a virtual IP is no machine but the network, see [question]. Some networks answer
@@ -93,6 +93,9 @@ func (m *Manager) settle(h *holding, now time.Time) time.Time {
 		return time.Time{}
 	case now.Before(c.next):
 	case c.asked == contestTries:
+		if m.leavesClients(h) {
+			h.announce = announcements{} // no client has got the last ones
+		}
 		if h.contest = nil; c.known && h == &m.own {
 			m.Log.Info("the other machine does not have the address of this host any more", "address", h.at.Addr(), "link_address", c.with.String())
 		} else if c.known {

@@ -45,27 +45,32 @@ const (
 	isOver      = "the other machine does not have the virtual IP any more"
 )
 
-// TestDeafHostLeavesClients: a host that hears no other one announces nothing while another machine has the address.
-// It may be the last host after all, so it calls the clients when that machine is gone.
+// TestDeafHostLeavesClients: a host that hears no other one announces its address only to the machine that has it, too.
+// It may be the last host after all, so it calls the clients when that machine is gone, however soon that is.
 func TestDeafHostLeavesClients(t *testing.T) {
-	contested(t, 2, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
-		m.mu.Lock()
-		m.IsDeaf = func() bool { return true }
-		m.mu.Unlock()
-		announced := system.announcements()
-		time.Sleep(2 * announceInterval)
-		if n := system.announcements() - announced; n > 0 || !system.has(temporary(2, "10.0.0.100/32")) {
-			t.Fatalf("announced %d times, or lost the address", n)
-		}
+	for _, lasts := range []time.Duration{time.Second, 2 * announceInterval} {
+		contested(t, 2, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
+			m.mu.Lock()
+			m.IsDeaf = func() bool { return true }
+			m.mu.Unlock()
+			announced := system.announcements()
+			m.Announce("db")
+			time.Sleep(lasts)
+			if n := system.announcements() - announced; n > 0 || !system.has(temporary(2, "10.0.0.100/32")) {
+				t.Fatalf("announced %d times, or lost the address", n)
+			}
 
-		system.mu.Lock()
-		system.neighbours = nil
-		system.mu.Unlock()
-		time.Sleep(contestInterval + (contestTries+1)*contestPause)
-		if system.announcements() == announced {
-			t.Error("the other machine is gone, and no client is called")
-		}
-	})
+			system.mu.Lock()
+			if system.neighbours = nil; !bytes.Equal(system.toldAlone, other) {
+				t.Error("the other machine does not know of this one")
+			}
+			system.mu.Unlock()
+			time.Sleep(contestSettles + contestTries*contestPause)
+			if system.announcements() == announced {
+				t.Errorf("the other machine is gone after %v, and no client is called", lasts)
+			}
+		})
+	}
 }
 
 // TestContested: another machine takes a virtual IP that this host holds. This one keeps it, announces it again and warns once, until

@@ -220,6 +220,9 @@ func (k *kernel) Announce(a address) error {
 	return k.packets.Send(a.link, unix.ETH_P_IPV6, multicast(allNodes, d), p)
 }
 
+// AnnounceTo sends the request of [gratuitousARP] to one link address.
+func (k *kernel) AnnounceTo(a address, to net.HardwareAddr) error { return k.ask(a, to, a.Addr()) }
+
 // endWithin bounds how long the connections of a virtual IP delay its removal.
 const endWithin = 500 * time.Millisecond
 

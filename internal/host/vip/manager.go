@@ -35,6 +35,8 @@ type system interface {
 	// Dropped returns who sends packets for these addresses to this machine in vain, at the latest when ctx is done.
 	Dropped(ctx context.Context, wanted map[netip.Addr]sought) map[netip.Addr]net.HardwareAddr
 	Announce(a address) error
+	// AnnounceTo announces an IPv4 address to one machine alone.
+	AnnounceTo(a address, to net.HardwareAddr) error
 	// Ask asks a neighbour, or with nil all of them, whether it has an address. Listen calls heard for each answer. With only, it
 	// calls heard for claims of these addresses alone, and costs almost nothing.
 	Ask(a address, to net.HardwareAddr) error

@@ -48,13 +48,14 @@ type machine struct {
 	linked      func()
 	down        bool // eth0 has no link
 	start       time.Time
-	announced   []time.Duration // since start
-	lifetimes   []time.Duration // of Set
-	ended       []netip.Addr    // whose connections were ended before they were removed
-	lasting     error           // of EndConnections
-	ending      func()          // is called by it, if not nil
-	silenced    error           // of Announce
-	forbidden   error           // of Ask and Listen
+	announced   []time.Duration  // since start
+	toldAlone   net.HardwareAddr // the latest machine that has got an announcement of its own
+	lifetimes   []time.Duration  // of Set
+	ended       []netip.Addr     // whose connections were ended before they were removed
+	lasting     error            // of EndConnections
+	ending      func()           // is called by it, if not nil
+	silenced    error            // of Announce
+	forbidden   error            // of Ask and Listen
 	asked       int
 	lists, sets int         // calls of Addresses and Set
 	heard       func(claim) // while the manager listens
@@ -234,6 +235,13 @@ func (m *machine) Announce(address) error {
 		return unix.ENETDOWN
 	}
 	return m.silenced
+}
+
+func (m *machine) AnnounceTo(_ address, to net.HardwareAddr) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.toldAlone = to
+	return nil
 }
 
 func (m *machine) Watch(ctx context.Context, missed func(), changed func(a address, gone bool), linked func()) error {

@@ -236,10 +236,10 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 	if recalls && h.contest != nil && !h.contest.known {
 		h.contest = nil // a deaf machine takes no clients. It would answer when it hears again, just before it releases the address
 	}
-	if !recalls && m.leavesClients(h) { // its announcements stay due
-		return earlier(settled, recallAt)
-	}
-	if h.announce.due(now) || recalls {
+	switch isDue := h.announce.due(now); {
+	case isDue && !recalls && m.leavesClients(h):
+		_ = m.system.AnnounceTo(h.at, h.contest.with) // only so that the other machine knows of this one
+	case isDue || recalls:
 		h.unannounced = nil
 		if err := m.system.Announce(h.at); err != nil && !errors.Is(err, unix.ENETDOWN) { // the log names a link that is down
 			h.unannounced = err
