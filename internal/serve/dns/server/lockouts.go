@@ -28,7 +28,7 @@ type permission struct {
 	admits func(*local.Rules, request) bool
 }
 
-// request is who has asked for which name.
+// request is the client and the name of a query.
 type request struct {
 	client netip.Addr
 	name   string
