@@ -209,7 +209,7 @@ func (v *survey) overall(row problem.Typed[problem.Backends], since time.Time) p
 	to := v.cfg.To.Name
 	absent := v.absent
 	if len(absent) == 0 {
-		absent = []absence{{reason: "this host knows no healthy address of " + to, repair: fmt.Sprintf("Find out why %s has none: its hosts can be away or unhealthy. A listener does not follow a cname.", to)}}
+		absent = []absence{{reason: "this host knows no healthy address of " + to, repair: fmt.Sprintf("Find out why %s has none: its hosts can be unhealthy, or this host does not hear them. A listener does not follow a cname.", to)}}
 	}
 	var reasons []string
 	first := absent[0] // to repair: the one that has failed last, and so has served last
