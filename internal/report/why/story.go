@@ -271,11 +271,7 @@ func (s *story) crashTime(node netip.Addr, r *run) time.Time {
 // run for seconds more.
 func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) {
 	down, heard := span{r.to, r.back}, time.Time{}
-	misses := s.missesOf(node, down)
-	if byCandidates := selected(misses, func(m *miss) bool { return s.involves(m.by) }); byCandidates != nil {
-		misses = byCandidates // other hosts get no heartbeats, and only estimate when the silence began
-	}
-	for _, m := range misses {
+	for _, m := range s.missesThatDate(node, r) {
 		heard = latest(heard, m.from)
 	}
 	witnessed, bound := false, r.back.Add(-unnoticed)
@@ -292,7 +288,7 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		case e.is(journal.Waited) && e.lasted().touches(down):
 			bound = earliest(bound, e.lasted().from.Add(-unnoticed/2))
 		}
-		witnessed = witnessed || e.Node != node && e.run.has(down.from) && e.run.has(down.to)
+		witnessed = witnessed || e.Node != node && s.involves(e.Node) && e.run.has(down.from) && e.run.has(down.to)
 	}
 	_, sign := s.allCrashed(r)
 	// A host that was missed from then on may have lost the duty, and the end of its journal later.
@@ -309,6 +305,17 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		heard = bound
 	}
 	return latest(latest(r.to, sign), heard), isBound
+}
+
+// missesThatDate returns the misses that tell when a daemon crashed. Hosts without the service get no heartbeats,
+// and their estimate is seconds late. It counts only for a name, or if the journal has no signs of life.
+func (s *story) missesThatDate(node netip.Addr, r *run) []*miss {
+	all := s.missesOf(node, span{r.to, r.back})
+	byCandidates := selected(all, func(m *miss) bool { return s.involves(m.by) })
+	if byCandidates == nil && (s.dutiless || !r.signed) {
+		return all
+	}
+	return byCandidates
 }
 
 // crash returns the reason for a daemon that did not stop by itself.
