@@ -14,17 +14,17 @@ var (
 	CatchingUp = Define[OfReplicas](Row{
 		Code: "catching-up", Kind: KindDatabase, Severity: Quiet, Effect: Blocks, Journaled: true,
 		Title:  "no replica of {alias} has all transactions of {host} yet",
-		Remedy: "If this lasts, look into the log of the database server there. " + seeWhy,
+		Remedy: "If this lasts, look into the log of the database server there. " + SeeWhy,
 	})
 	StaysNeeded = Define[OfReplicas](Row{
 		Code: "stays-needed", Kind: KindDatabase, Severity: Warning, Effect: Blocks, After: time.Minute, Explains: []Code{CatchingUp.Code},
 		Title:  "the replicas of {alias} still lack transactions of {host}, so no other host takes over by itself",
-		Remedy: "Look for a replica that is slow. " + seeWhy,
+		Remedy: "Look for a replica that is slow. " + SeeWhy,
 	})
 	OnlyCopy = Define[OfReplicas](Row{
 		Code: "only-copy", Kind: KindDatabase, Severity: Warning, Effect: Blocks, After: 15 * time.Second, Explains: []Code{CatchingUp.Code},
 		Title:  "no replica confirms commits of {alias} on {host}, so no other host takes over by itself",
-		Remedy: "Start a replica that may confirm commits. If that is not wanted, write synchronous: 0. " + seeWhy,
+		Remedy: "Start a replica that may confirm commits. If that is not wanted, write synchronous: 0. " + SeeWhy,
 	})
 )
 
@@ -57,8 +57,8 @@ var (
 	Unfollowing = Define[Refusal](Row{
 		Code: "unfollowing", Kind: KindDatabase, Severity: Warning, Effect: Doubts, After: 15 * time.Second, Explains: []Code{Behind.Code, OnlyCopy.Code},
 		Title: "the replica of {alias} on {host} follows no primary", Reason: "{detail}",
-		Remedy:  "Look into the log of the database server there. " + seeWhy,
-		Besides: seeWhy,
+		Remedy:  "Look into the log of the database server there. " + SeeWhy,
+		Besides: SeeWhy,
 	})
 	Behind = Define[AliasDetail](Row{
 		Code: "replica-behind", Kind: KindDatabase, Severity: Info, Effect: Doubts, Explains: []Code{OnlyCopy.Code},

@@ -10,7 +10,8 @@ import (
 // This file has the rows about aliases and their duties.
 
 const (
-	seeWhy          = "To see what each host does: mrkmctl why {alias}"
+	// SeeWhy ends a remedy. The text of that command has other words for it.
+	SeeWhy          = "To see what each host does: mrkmctl why {alias}"
 	repairRoundHook = "With activity-check, it is not tried again. Do its work by hand, repair it, then run there: systemctl reload murakumo"
 )
 
@@ -21,11 +22,11 @@ const remeasured = 45 * time.Second
 var (
 	ServiceDown = Define[OfAlias](Row{
 		Code: "service-down", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
-		Title: "{alias} is DOWN", Remedy: seeWhy,
+		Title: "{alias} is DOWN", Remedy: SeeWhy,
 	})
 	TakingOver = Define[OfAlias](Row{
 		Code: "taking-over", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
-		Title: "{alias} is DOWN: {host} is taking over", Remedy: "Wait a moment: it can need several attempts. " + seeWhy,
+		Title: "{alias} is DOWN: {host} is taking over", Remedy: "Wait a moment: it can need several attempts. " + SeeWhy,
 	})
 	ServerRemoved = Define[Removal](Row{
 		Code: "service-host-removed", Kind: KindService, Severity: Critical, Journaled: true, Alert: "MurakumoNoActiveNode",
@@ -34,7 +35,7 @@ var (
 	})
 	NoStandby = Define[OfAlias](Row{
 		Code: "no-standby", Kind: KindService, Severity: Warning, Journaled: true, Alert: "MurakumoNoStandby",
-		Title: "{alias} has no standby", Remedy: seeWhy,
+		Title: "{alias} has no standby", Remedy: SeeWhy,
 	})
 	Flapping = Define[Moves](Row{
 		Code: "flapping", Kind: KindFlapping, Severity: Warning, Journaled: true, Alert: "MurakumoFlapping",

@@ -12,7 +12,7 @@ var (
 	ServerCrashed = Define[ending](problem.Row{
 		Code: "server-crashed", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData, Journaled: true,
 		Title: "{product} crashed on {host}", Reason: "{detail}",
-		Remedy: "Repair the cause on {host}: the log of the server has more. To see what each host does: mrkmctl why {alias}",
+		Remedy: "Repair the cause on {host}: the log of the server has more. " + problem.SeeWhy,
 	})
 	ServerShutDown = Define[ending](problem.Row{
 		Code: "server-shut-down", Severity: problem.Warning, Effect: problem.Stops, Explains: withoutData, Journaled: true,

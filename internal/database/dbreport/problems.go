@@ -95,7 +95,7 @@ var (
 	blocked = Define[problem.AliasDetail](problem.Row{
 		Code: BlockedCode, Severity: problem.Critical, Clients: problem.AllClients, After: 2 * time.Second, // replicas take a moment to follow a new primary
 		Title: "the primary of {alias} on {host} is not ready to confirm commits", Reason: "{detail}",
-		Remedy: "Commits go on when enough replicas follow: start or repair those that do not recover by themselves. To see what each host does: mrkmctl why {alias}",
+		Remedy: "Commits go on when enough replicas follow: start or repair those that do not recover by themselves. " + problem.SeeWhy,
 	})
 	sendsNothing = Define[problem.AliasDetail](problem.Row{
 		Code: "sends-nothing", Severity: problem.Warning, After: 2 * time.Second, // a busy machine can delay a sender
@@ -105,7 +105,7 @@ var (
 	unconfirmed = Define[problem.OfAlias](problem.Row{
 		Code: "primary-starts", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the server of {alias} on {host} has confirmed no commit yet", Reason: "it becomes the primary again",
-		Remedy: "If this lasts, start or repair the replicas: a commit may need one. To see what each host does: mrkmctl why {alias}",
+		Remedy: "If this lasts, start or repair the replicas: a commit may need one. " + problem.SeeWhy,
 	})
 	// The clients of a server that is only slow, or refuses only the daemon, may be served.
 	silent = Define[problem.AliasDetail](problem.Row{

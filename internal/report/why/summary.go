@@ -140,7 +140,7 @@ func (p *present) sayProspects() {
 		case c.Refused || p.report(c).Awaits != nil:
 			p.say("%s is to take over, but %s.", c.Label(), p.doubt(c))
 		case c.HookFailed():
-			p.say("%s could not take over: %s.", c.Label(), p.doubt(c))
+			p.say("%s could not take over: %s.", c.Label(), withoutStop(p.doubt(c)))
 		}
 	}
 	switch next, found := p.failover().Next(); {

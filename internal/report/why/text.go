@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/shell"
 )
 
@@ -18,13 +19,13 @@ func (a Answer) Text(now time.Time) string {
 	var b strings.Builder
 	once := newErrorOnce(a.Findings, a.Events)
 	for _, s := range a.opening(now) {
-		b.WriteString(once.shorten(s) + "\n")
+		b.WriteString(once.shorten(a.pointingBelow(s)) + "\n")
 	}
 	if problems := a.otherProblems(); len(problems) > 0 {
 		b.WriteString("\nTo do:\n")
 		for _, p := range problems {
 			once.note(p)
-			b.WriteString("  " + p + "\n")
+			b.WriteString("  " + a.pointingBelow(p) + "\n")
 		}
 	}
 	if len(a.Nodes) > 0 {
@@ -44,6 +45,15 @@ func (a Answer) Text(now time.Time) string {
 		writeIncidents(&b, a.Incidents, func(t time.Time) string { return stamp(now, t, false) })
 	}
 	return b.String()
+}
+
+// pointingBelow returns a line without the advice to run the command that prints it.
+func (a Answer) pointingBelow(line string) string {
+	advice := strings.ReplaceAll(problem.SeeWhy, "{alias}", string(shell.Word(a.Alias)))
+	if rest, has := strings.CutSuffix(line, advice); has {
+		return rest + "See below what each host does."
+	}
+	return line
 }
 
 // opening returns the first lines: the news with its causes and what to do, and then the summary.
