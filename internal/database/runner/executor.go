@@ -335,8 +335,22 @@ func (e *executor) writeTopology(x rules.WriteTopology) {
 		if previous != nil {
 			<-previous
 		}
-		e.post(rules.TaskDone{TaskID: x.TaskID, Err: e.Topologies.Write(ctx, x.Topology)})
+		e.post(rules.TaskDone{TaskID: x.TaskID, Err: e.writePaced(ctx, x.Topology)})
 	})
+}
+
+// writePaced lets a write that fails take at least a tick. Without the lease it fails at once, and a primary
+// repeats it until its duty ends.
+func (e *executor) writePaced(ctx context.Context, t rules.Topology) error {
+	tick := time.After(busyTick)
+	err := e.Topologies.Write(ctx, t)
+	if err != nil {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+		}
+	}
+	return err
 }
 
 // requestPosition asks another host to halt, unless the same request is still under way.

@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"testing"
@@ -41,6 +42,24 @@ func TestTopologiesAreStoredInOrder(t *testing.T) {
 		e.running.Wait()
 		if !slices.Equal(store.stored, []uint64{1, 2}) {
 			t.Errorf("the timelines were stored in the order %v", store.stored)
+		}
+	})
+}
+
+// storeWithoutLease refuses each write at once.
+type storeWithoutLease struct{ TopologyStore }
+
+func (storeWithoutLease) Write(context.Context, rules.Topology) error { return errors.New("no lease") }
+
+// The rules repeat a write as soon as it has failed.
+func TestFailedWriteTakesTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &executor{Runner: NewRunner(RunnerOptions{Topologies: storeWithoutLease{}}), ctx: t.Context()}
+		began := time.Now()
+		e.carryOut([]rules.Effect{rules.WriteTopology{TaskID: 1}})
+		e.running.Wait()
+		if took := time.Since(began); took != busyTick || e.queue[0].(rules.TaskDone).Err == nil {
+			t.Errorf("after %v, the rules get %+v", took, e.queue)
 		}
 	})
 }
