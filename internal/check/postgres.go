@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -132,7 +133,9 @@ func postgresLogin(ctx context.Context, conn net.Conn, user, password, db string
 	// The caller interrupts conn when ctx ends. The driver need not watch ctx as well.
 	ctx = context.WithoutCancel(ctx)
 	pg, err := pgconn.ConnectConfig(ctx, cfg)
-	if err != nil {
+	if err != nil && strings.HasSuffix(err.Error(), "server requested password authentication") { // the driver has no type for it
+		return errors.New("pg_hba.conf asks for the password in clear text, as with ldap, pam or password, and this check does not send that")
+	} else if err != nil {
 		return postgresError(err)
 	}
 	defer func() {

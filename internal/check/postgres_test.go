@@ -202,7 +202,7 @@ func TestPostgresKeepsThePasswordSecret(t *testing.T) {
 		if got := <-sent; got != local {
 			t.Errorf("local server: %t, password sent: %t", local, got)
 		}
-		if !local && (err == nil || !strings.Contains(err.Error(), "server requested password authentication")) {
+		if !local && (err == nil || !strings.Contains(err.Error(), "pg_hba.conf asks for the password in clear text")) {
 			t.Errorf("%v", err)
 		}
 	}
