@@ -99,11 +99,21 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		defer cancel()
 		steps = append(steps, c.confirmCloud(ctx, o.Alias, target, begin))
 	}
+	release()
 	if !steps[0].Failed {
 		steps = append(steps, warnings...)
+		c.noteMove(ctx, o.Alias, user, from, target)
 	}
-	release()
 	return append(steps, unstopped()...), nil
+}
+
+// noteMove records a move in the journal of its target, which has had no hold. The former host is often switched off next.
+func (c *Commands) noteMove(ctx context.Context, alias, user string, from roster.Host, target catalog.Owner) {
+	r := holdArgs{
+		Alias: alias, End: true, Hold: state.Hold{Kind: cause.MoveOrder}, Target: target,
+		User: user, Note: "moved it here from " + from.Label(),
+	}
+	_ = c.sendAll(ctx, []roster.Host{{Address: target}}, r) // it is only for reports
 }
 
 // objection returns why a host that is ready should not get a duty, and whether a cloud moves its address.

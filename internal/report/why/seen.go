@@ -142,7 +142,8 @@ func (s *story) saw(w *watch, e *Event) {
 	case e.is(journal.Lost) && !e.wasHeard():
 		w.lose(e.Node, e.began(), Reason{Code: Silence, Node: w.node}, false)
 	case status == journal.Inactive || e.is(journal.Left):
-		w.to, w.end, w.released, w.withdrawn = e.Time, s.seenRelease(e), true, e.Entry.Cause.Is(cause.Withdrawn)
+		w.to, w.end, w.released = e.Time, s.seenRelease(e), true
+		w.withdrawn = w.end.Code == Unknown && e.Entry.Cause.Is(cause.Withdrawn)
 		w.unwatched = w.unwatched && w.watchers[e.Node] == nil // one watcher is enough, whichever others have stopped
 		if w.sick != nil && w.end.Code != Unknown && w.to.Sub(w.sick.from) < time.Second {
 			w.sick.why = w.end
@@ -158,6 +159,9 @@ func (s *story) saw(w *watch, e *Event) {
 // seenRelease returns what another host knew of the reason for a release.
 func (s *story) seenRelease(e *Event) Reason {
 	c, node := e.Entry.Cause, e.Entry.Peer
+	if moved := s.moveAfter(e); moved != nil {
+		return Reason{Code: Moved, Node: node, Other: moved.Node, User: moved.Entry.User, From: moved.Entry.From}
+	}
 	switch stops := c.Is(cause.Stopping) || e.is(journal.Left); {
 	case c.Is(cause.Expelled), stops && s.isRemovedAround(node, e.Time): // its goodbye can be faster than that news
 		return s.removal(node, e.Time)
@@ -170,6 +174,27 @@ func (s *story) seenRelease(e *Event) Reason {
 	default:
 		return Reason{Code: Unknown, Node: node}
 	}
+}
+
+// moveAfter returns the entry with which the next host has recorded that a release was a move, or nil.
+func (s *story) moveAfter(release *Event) *Event {
+	var took *Event
+	for _, e := range during(s.timeline.events[s.alias], span{release.Time.Add(-moment), release.Time.Add(together)}) {
+		switch {
+		case e.isTakeover() && took != nil:
+			return nil
+		case e.isTakeover() && e.Entry.Cause.Node == release.Entry.Peer:
+			took = e
+		case e.endsMove() && took != nil && took.Node == e.Node:
+			return e
+		}
+	}
+	return nil
+}
+
+// endsMove reports whether an operator has just moved the service to the host of the event.
+func (e *Event) endsMove() bool {
+	return e.is(journal.Commanded) && e.Entry.Reason == cause.MoveOrder.End()
 }
 
 // loseCrashed drops the watchers that had crashed by a time, also those that start again much later.

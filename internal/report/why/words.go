@@ -46,6 +46,9 @@ func (t *timeline) sentence(event *Event) string {
 		}
 		return reloadText(keysOf(e.Keys, ""))
 	case journal.Commanded:
+		if event.endsMove() { // the reason of the takeover says that
+			return ""
+		}
 		return with(t.operator(e.User, e.From)+" "+e.Why, e.Error)
 	case journal.Joined, journal.Lost, journal.Left, journal.Removed:
 		return t.name(e.Peer) + ofPeers[e.Event]
