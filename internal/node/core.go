@@ -111,6 +111,7 @@ type Core struct {
 	leases     *exclusive.Leases
 	vips       duty.VIPs
 	formerVIPs sync.Map // the alias of each address; see noteFormerVIPs
+	losses     sync.Map // when the journal got each host as lost; see noteMissed
 	feed       control.Feed
 	removed    wake.Signal
 	keepDuties atomic.Bool // see Keep
@@ -261,7 +262,7 @@ func (c *Core) newGossip(cfg *config.Config, env Env, peers *call.Peers, heard [
 		Self: self, Gossip: cfg.Gossip, Keys: cfg.AuthKeys, Voters: cmp.Or(cfg.Arbiter, new(config.Arbiter)).Voters,
 		Peers: cfg.InitialNodes, Known: c.state.Peers(), Hosts: c.state.Hosts(), Heard: heard, Removals: c.state.Removals(),
 		MaxRecords: cfg.MaxRecords, Transport: env.Transport, LinkUp: linkUp, Booted: booted, PortOpen: open, Log: c.log,
-		Received: received, AskGateway: askGateway,
+		Received: received, AskGateway: askGateway, OnDeaf: c.noteDeaf,
 		OnRemoved: c.removed.Set, OnSilent: silent, OnReplaced: c.noteReplaced, OnMissed: c.noteMissed, OnRest: c.journal.Expect,
 		OnLife: func(catalog.Owner) { c.duties.WakeAll() }, OnExcluded: func() { c.duties.WakeAll(); c.excluded.Set() },
 		OnMessage: func(from catalog.Owner, b []byte) {

@@ -40,6 +40,9 @@ func (c *Core) followMembers(ctx context.Context) error {
 				e := journal.Entry{Event: event, Peer: m.Owner}
 				if event == journal.Lost {
 					e.Unnoticed = c.gossip.Silence(m.Owner).Seconds()
+					c.losses.Store(m.Owner, time.Now())
+				} else if event == journal.Removed {
+					c.losses.Delete(m.Owner)
 				}
 				c.journal.Add(e)
 			}
@@ -70,9 +73,16 @@ func (c *Core) noteReplaced(host catalog.Owner, last time.Time) {
 }
 
 // noteMissed records a silence of a host. Those of several hosts show later which one was cut off.
+// If the journal has the host as lost, that entry has the silence. It lacks a death that was over at once.
 func (c *Core) noteMissed(host catalog.Owner, silence time.Duration) {
+	if lost, was := c.losses.LoadAndDelete(host); was && time.Since(lost.(time.Time)) < silence {
+		return
+	}
 	c.journal.Add(journal.Entry{Event: journal.Missed, Peer: host, Seconds: silence.Seconds()})
 }
+
+// noteDeaf records that no packet arrives. If two hosts miss each other, nothing else shows which one is cut off.
+func (c *Core) noteDeaf() { c.journal.Add(journal.Entry{Event: journal.Deaf}) }
 
 // noteStarts tells which hosts have begun to serve a name.
 func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {

@@ -2,8 +2,11 @@ package e2e
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/testkit/needs"
 )
 
 // TestDeafMachine: the switch passes nothing to one host, and all that it sends. As a standby it does not keep clients from the
@@ -22,11 +25,7 @@ func TestDeafMachine(t *testing.T) {
 				h.startWeb(t)
 				h.startDaemon(t)
 			}
-			router := l.plug(t, "router", "10.0.0.50")
-			must(t, inNetwork(router, func() error { // only an announcement corrects its MAC addresses
-				return os.WriteFile("/proc/sys/net/ipv4/neigh/eth0/delay_first_probe_time", []byte("1200"), 0)
-			}))
-			c := newClient(t, router)
+			c := newClient(t, l.plugRouter(t))
 			c.wantAnswer(t, "the first start", one, 5*time.Second)
 			two.tableShows(t, "Standby")
 
@@ -42,10 +41,59 @@ func TestDeafMachine(t *testing.T) {
 			}
 			c.wantAnswer(t, "the standby hears again", one, 500*time.Millisecond)
 
-			l.deafen(t, one)
+			hears = l.deafen(t, one)
 			c.wantAnswer(t, "the active host is deaf", two, 5*time.Second)
+			hears()
+			wait(t, "only the second fault is an outage", settle, func() string {
+				if text := one.mrkmctl(t, "why", "web", "--since", "1h"); !strings.Contains(text, ": 1 outage") || strings.Contains(text, "Without the journal") {
+					return text
+				}
+				return ""
+			})
 		})
 	}
+}
+
+// TestReturnBehindFirewall: a host that was replaced comes back, and only ARP reaches it. It still has the virtual IP,
+// and calls no client away from the host that serves.
+func TestReturnBehindFirewall(t *testing.T) {
+	parallel(t)
+	needs.OnlySoak(t)
+	l, all := vipLab(t, 3, "web", "check: tcp_check "+vipPort, "")
+	one, two := all[0], all[1]
+	for _, h := range all {
+		h.startWeb(t)
+		h.startDaemon(t)
+	}
+	router := l.plugRouter(t)
+	c := newClient(t, router)
+	c.wantAnswer(t, "the first start", one, 5*time.Second)
+	two.tableShows(t, "Standby")
+
+	l.intruder = true
+	l.unplug(t, one)
+	c.wantAnswer(t, "the active host is cut off", two, 5*time.Second)
+	run(t, "ip", "netns", "exec", one.ns, "nft", "table ip wall { chain input { type filter hook input priority 0; iifname eth0 drop; }; }")
+	l.plugAgain(t, one)
+	one.waitLog(t, mark{}, contested, time.Minute)
+	c.wantAnswer(t, "it is back", two, 5*time.Second)
+
+	walled := strings.TrimSpace(run(t, "ip", "netns", "exec", one.ns, "cat", "/sys/class/net/eth0/address"))
+	for end := time.Now().Add(35 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) { // each host announces every 30 s
+		if entry := run(t, "ip", "-n", router, "neigh", "show", vip); strings.Contains(entry, walled) {
+			t.Fatalf("the router sends clients to the host behind the firewall: %s", entry)
+		}
+	}
+	c.wantAnswer(t, "after its announcements", two, 500*time.Millisecond)
+}
+
+// plugRouter returns a machine whose MAC addresses only an announcement corrects.
+func (l *lab) plugRouter(t *testing.T) (ns string) {
+	ns = l.plug(t, "router", "10.0.0.50")
+	must(t, inNetwork(ns, func() error {
+		return os.WriteFile("/proc/sys/net/ipv4/neigh/eth0/delay_first_probe_time", []byte("1200"), 0)
+	}))
+	return ns
 }
 
 // deafen makes the switch drop all packets to a host, until hears is called.

@@ -51,7 +51,7 @@ func (r *receiver) stalledUntil(now time.Time) time.Duration {
 	return r.stalled
 }
 
-// measure notes and returns the silence that a heartbeat ends; 0: it does not count. Call it before receive.
+// measure returns the silence that a heartbeat ends, or 0, and notes it unless the sender was dead. Call it before receive.
 // alive is since when the sender is a member without a break; zero: it is no member.
 func (h *heartbeats) measure(b heartbeat, alive, now time.Time) (silence time.Duration) {
 	h.mu.Lock()
@@ -63,9 +63,11 @@ func (h *heartbeats) measure(b heartbeat, alive, now time.Time) (silence time.Du
 	before := r.measured
 	r.measured.process, r.measured.at, r.measured.stalled = b.process.id, now, r.stalledUntil(now)
 	restarted := before.process != b.process.id
-	wasDead := alive.IsZero() || alive.After(before.at)
-	if !restarted && !wasDead && !r.since.After(before.at) {
-		silence = now.Sub(before.at) - (r.measured.stalled - before.stalled)
+	if restarted || r.since.After(before.at) {
+		return 0
+	}
+	silence = now.Sub(before.at) - (r.measured.stalled - before.stalled)
+	if wasDead := alive.IsZero() || alive.After(before.at); !wasDead {
 		p.silences.add(h.day(now), silence)
 	}
 	return silence

@@ -37,6 +37,8 @@ const (
 	Replaced Event = "replaced"
 	// Missed says that no heartbeat came from Peer for Seconds until now. It was not found dead meanwhile.
 	Missed Event = "missed"
+	// Deaf says that no packet arrives at this machine, although two others should send some.
+	Deaf Event = "deaf"
 
 	Healthy   Event = "healthy"   // the service works
 	Unhealthy Event = "unhealthy" // it does not; Error has what the check found
@@ -255,7 +257,7 @@ func (e Entry) topic() string {
 		return states
 	case e.Event == Unpublished:
 		return statics
-	case e.Event == Missed:
+	case e.Event == Missed, e.Event == Deaf:
 		return silences
 	case e.IsGlitch():
 		return e.Alias + glitches

@@ -14,17 +14,32 @@ import (
 // The journals of two witnesses prove it: see cuts, which also has the silence of a host that has crashed. After a
 // takeover, the silent host and the new one each blame the other, and a third host decides: by its journal
 // (missedByThird), or, if that is missing, by which of the two has missed it (onlyNewMissedThird, wasIsolatedAlone).
+// Without a third host, or with two on each side, it can stay open: see disputes.go.
 
 // silencesOf returns the times in which others got no heartbeats from a host, as far as they touch a span.
 func (t *timeline) silencesOf(host netip.Addr, when span) []*miss {
 	return selected(t.silences[host], func(m *miss) bool { return m.touches(when) })
 }
 
+// silencesAround returns those of a host at a time. Hosts without the service know them only from gossip, which dates
+// them late. A loss that ended soon proves nothing: it can be hearsay, or the other side has not noticed its own yet.
+func (s *story) silencesAround(host netip.Addr, at time.Time) []*miss {
+	return selected(s.silencesOf(host, span{at, at.Add(estimateLags)}), func(m *miss) bool {
+		if m.isShort || s.involves(m.by) {
+			return m.touches(span{at, at})
+		}
+		return m.to.Sub(m.noted) > estimateLags
+	})
+}
+
+// estimateLags is by how much gossip can date a silence too late: it probes the hosts in turn.
+const estimateLags = 6 * time.Second
+
 // missedByThird returns the silences of a host at others that heard its rival then. Only a candidate would
 // have noticed a short silence of both.
 func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
-	ofRival := s.silencesOf(rival, span{at, at})
-	return selected(s.silencesOf(host, span{at, at}), func(m *miss) bool {
+	ofRival := s.silencesAround(rival, at)
+	return selected(s.silencesAround(host, at), func(m *miss) bool {
 		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by })
 		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth
 	})
@@ -154,11 +169,14 @@ func (s *story) addCutBeforeEnd(t *tenure) {
 	if t.end.Code != LeaseLost && t.end.Code != Yielded {
 		return
 	}
-	from, why := t.to, t.end
+	from, why, lastly := t.to, t.end, span{t.to.Add(-heardLately), t.to}
+	if s.isOneSideOfSplit(t.node, lastly) { // the clients may have been on its side
+		return
+	}
 	if t.end.Code == LeaseLost {
 		from = s.silentBeforeOtherTakeover(t)
 	}
-	if cuts := s.cuts(t.node, span{t.to.Add(-heardLately), t.to}); cuts != nil {
+	if cuts := s.cuts(t.node, lastly); cuts != nil {
 		from = earliest(from, cuts[0].from)
 		if t.end.Code == Yielded {
 			why = Reason{Code: Unheard, Node: t.node, Other: cuts[0].by}

@@ -202,7 +202,7 @@ func (s *story) addSilence(t *tenure) {
 		ofNew = append(ofNew, selected(s.missesOf(t.node, at), func(m *miss) bool { return m.by == before.node })...)
 	}
 	if ofNew != nil && s.missedByThird(before.node, t.node, t.took.Time) == nil {
-		t.lapses = append(t.lapses, &lapse{ofNew[0].span, Reason{Code: Silence, Node: t.node}})
+		t.lapses = append(t.lapses, &lapse{ofNew[0].join(at), Reason{Code: Silence, Node: t.node}})
 		return
 	}
 	ofSilent := s.missesOf(before.node, at)

@@ -84,8 +84,9 @@ func (r *run) down() span {
 type miss struct {
 	span
 	by, node netip.Addr
-	heard    bool // the heartbeats of the node still came
-	isShort  bool // it ended before gossip found the node dead
+	noted    time.Time // when gossip found the node dead; zero if the miss is short
+	heard    bool      // the heartbeats of the node still came
+	isShort  bool      // it ended before gossip found the node dead
 }
 
 // standstill is a time in which a daemon did not watch its states.
@@ -109,6 +110,7 @@ type timeline struct {
 	silentTests      map[string][]*silentTest // by alias, those of one tester in order
 	isolated         map[netip.Addr][]*miss   // see isolations
 	linkReturns      map[netip.Addr][]*Event
+	provedDeaf       map[netip.Addr][]*Event // see [journal.Deaf]
 	// deaf has by host the times in which it alone heard nobody. See findDeaf.
 	deaf        map[netip.Addr][]span
 	changeovers map[netip.Addr][]span // from the last heartbeat of a daemon to the first one of the next
@@ -124,7 +126,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 		now: now, nodes: map[netip.Addr]*Node{}, events: map[string][]*Event{}, runs: map[netip.Addr][]*run{},
 		gaps: map[netip.Addr]time.Time{}, records: map[availability.Subject][]*record{}, lacksStates: map[netip.Addr]bool{},
 		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{}, silentTests: map[string][]*silentTest{},
-		isolated: map[netip.Addr][]*miss{}, linkReturns: map[netip.Addr][]*Event{},
+		isolated: map[netip.Addr][]*miss{}, linkReturns: map[netip.Addr][]*Event{}, provedDeaf: map[netip.Addr][]*Event{},
 		silences: map[netip.Addr][]*miss{}, agreed: map[netip.Addr][]*miss{}, testedHarms: map[string][]*record{},
 	}
 	for i := range nodes {
@@ -171,6 +173,9 @@ func (t *timeline) read(n *Node) (events []*Event) {
 		case e.is(journal.Missed):
 			t.silences[entry.Peer] = append(t.silences[entry.Peer], &miss{span: e.lasted(), by: n.Address, node: entry.Peer, isShort: true})
 			continue
+		case e.is(journal.Deaf):
+			t.provedDeaf[n.Address] = append(t.provedDeaf[n.Address], e)
+			continue
 		case e.is(journal.Unseen):
 			t.standstills[n.Address] = append(t.standstills[n.Address], standstill{e.lasted(), entry.Reason == journal.WallClock})
 			continue
@@ -199,7 +204,7 @@ func (t *timeline) findMisses(events []*Event) {
 	for _, e := range events {
 		switch peer := e.Entry.Peer; {
 		case e.is(journal.Lost):
-			open[peer] = &miss{span: span{e.began(), e.run.to}, by: e.Node, node: peer, heard: e.wasHeard()}
+			open[peer] = &miss{span: span{e.began(), e.run.to}, by: e.Node, node: peer, noted: e.Time, heard: e.wasHeard()}
 			t.misses = append(t.misses, open[peer])
 			if !e.wasHeard() {
 				t.silences[peer] = append(t.silences[peer], open[peer])

@@ -13,10 +13,10 @@ import (
 // This file judges the silence of an active host that no other host has replaced, as during a freeze.
 // No takeover records that time, and the host itself does not notice that it is cut off.
 
-// addFailedTests notes that a host served nobody while it was cut off, and all of two or more testers failed.
+// addFailedTests notes that a host served nobody while it was cut off alone, and all of two or more testers failed.
 func (s *story) addFailedTests(t *tenure) {
 	for _, cut := range s.cuts(t.node, t.span) {
-		if hasEnded := t.to.Before(cut.from.Add(unnoticed)); hasEnded || t.explains(cut) {
+		if hasEnded := t.to.Before(cut.from.Add(unnoticed)); hasEnded || t.explains(cut) || s.isOneSideOfSplit(t.node, cut.span) {
 			continue
 		}
 		for _, failed := range s.timesOfResults(t.node, cut.span, results.allFail) {
@@ -82,7 +82,8 @@ func (s *story) disputedSilences(t *tenure) []*miss {
 			return c.Address != m.by && c.Address != m.node && s.ran(c.Address, m.span)
 		}
 		hasWaited := slices.ContainsFunc(during(s.timeline.events[s.alias], m.widened(calm)), isWait)
-		return hasWaited && !t.explains(m) && !slices.ContainsFunc(s.service.Candidates, isThird) && s.cuts(m.by, m.span) == nil
+		standbyWasCut := s.cuts(m.by, m.span) != nil && !s.isOneSideOfSplit(m.by, m.span)
+		return hasWaited && !t.explains(m) && !slices.ContainsFunc(s.service.Candidates, isThird) && !standbyWasCut
 	})
 }
 

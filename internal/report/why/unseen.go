@@ -60,6 +60,7 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		}
 		silent := part
 		switch {
+		case s.isDisputed(r): // all of it
 		case r.Code == Unheard:
 			part.to = s.reachedOthersUntil(r, part)
 		case r.Code == Unserved: // a host that falls silent does not learn that its tests pass again
@@ -278,6 +279,10 @@ func (s *story) unseenTexts(o *outage) (all []string) {
 }
 
 func (s *story) unseenText(why Reason, length time.Duration) string {
+	if s.isDisputed(why) {
+		return fmt.Sprintf("No journal says on which side the clients were. Those that were cut off from %s failed for %s or longer",
+			s.name(why.Node), exactly(length))
+	}
 	text := "For %s of this time, %s still had the virtual IP, and may have served clients"
 	if why.Code == Unheard {
 		text = "For %s of this time, %s still reached other hosts, and may have served clients"

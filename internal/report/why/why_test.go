@@ -293,7 +293,7 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 		e.Alias, e.Kind, e.Names = "", availability.Kind(v["kind"]), strings.Fields(v["names"])
 		e.Vacant, e.Peers, e.ByResolver = v.has("vacant"), v.addresses("peers"), v.has("resolver")
 		e.TestedBy = strings.Fields(v["tested"])
-	case journal.Started, journal.Stopped, journal.Alive, journal.Unseen, journal.Reloaded, journal.Lost, journal.Joined, journal.Left, journal.Removed, journal.Replaced, journal.Missed:
+	case journal.Started, journal.Stopped, journal.Alive, journal.Unseen, journal.Reloaded, journal.Lost, journal.Joined, journal.Left, journal.Removed, journal.Replaced, journal.Missed, journal.Deaf:
 		e.Alias, e.Records = "", event == journal.Started && !s.earlier
 	case journal.Trouble, journal.Over, journal.ServerEnded:
 		if e.Alias, e.Peers = v["alias"], v.addresses("peers"); v.has("problem") { // most are about the node

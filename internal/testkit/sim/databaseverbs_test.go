@@ -303,10 +303,11 @@ func (s *databaseStory) follows(replica, primary *sim.Host) string {
 // setUp starts all hosts and adopts the data of the first. It returns when both replicas are in
 // the sync group, and no older group counts.
 func (s *databaseStory) setUp() {
-	for _, line := range []string{
-		"the daemons start", "wait 3s", "on 1: adopt",
-		"within 5s 2 follows 1", "within 5s 3 follows 1", "wait 6s", "within 2s 1 confirms commits",
-	} {
+	lines := []string{"the daemons start", "wait 3s", "on 1: adopt", "within 5s 2 follows 1"}
+	if len(s.Hosts[2].File().Duties) > 0 { // otherwise it only votes
+		lines = append(lines, "within 5s 3 follows 1")
+	}
+	for _, line := range append(lines, "wait 6s", "within 2s 1 confirms commits") {
 		s.tell(line)
 	}
 }

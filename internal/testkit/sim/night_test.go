@@ -24,7 +24,8 @@ import (
 func TestRandomNight(t *testing.T) {
 	needs.Long(t)
 	randomStories(t, needs.Size(len(nightSetups), len(nightSetups), 100), func(t *testing.T, seed uint64) {
-		n := newNight(t, nightSetups[seed%uint64(len(nightSetups))], seed%4 > 0, seed)
+		setup := nightSetups[seed%uint64(len(nightSetups))]
+		n := newNight(t, setup, setup.layouts[seed/4%uint64(len(setup.layouts))], seed%4 > 0, seed)
 		defer n.Stop()
 		for range 8 {
 			n.change()
@@ -59,6 +60,7 @@ const (
 	daemonRestart trouble = "the daemon restarts"
 	cableLoss     trouble = "the cable is pulled"
 	switchFault   trouble = "the port of the switch forwards nothing"
+	uplinkLoss    trouble = "its room has lost the uplink"
 	serviceFreeze trouble = "the service is frozen"
 	hostDrain     trouble = "the host is drained"
 )
@@ -67,8 +69,8 @@ var (
 	// ofAnyHost can hit each set-up, and ofClients only one in which a client check can see them.
 	ofAnyHost = []trouble{powerLoss, powerLoss, daemonStop, cableLoss, switchFault, hostDrain, serviceFreeze}
 	ofClients = []trouble{portRefuses, portDrops, badRelease}
-	// absences hit one host at a time, so that the others have a quorum.
-	absences = []trouble{powerLoss, daemonStop, daemonRestart, cableLoss, switchFault}
+	// absences hit one host or room at a time.
+	absences = []trouble{powerLoss, daemonStop, daemonRestart, cableLoss, switchFault, uplinkLoss}
 	// deployed can hit all hosts at once.
 	deployed = []trouble{badRelease, serviceCrash, unitCrash, hookFailure}
 )
@@ -78,16 +80,32 @@ type nightSetup struct {
 	name     string
 	write    func(*testing.T, *sim.Cluster)
 	troubles []trouble
+	layouts  []layout
 }
+
+// layout is how many hosts a cluster has, and how many of them have the service.
+type layout struct{ hosts, candidates int }
+
+var (
+	trio         = layout{hosts: 3, candidates: 3}
+	pair         = layout{hosts: 2, candidates: 2}
+	pairAndThird = layout{hosts: 3, candidates: 2}
+	// Four hosts stand in two rooms: see [night.roomMate].
+	quartet     = layout{hosts: 4, candidates: 4}
+	pairInRooms = layout{hosts: 4, candidates: 2}
+
+	anyLayout  = []layout{trio, pairAndThird, pair, quartet, pairInRooms, pair}
+	withQuorum = []layout{trio, pairAndThird, quartet}
+)
 
 var nightSetups = []nightSetup{plainSetup, exclusiveSetup, hooksSetup, unitsSetup, databaseSetup}
 
 var (
-	plainSetup     = nightSetup{"plain", func(_ *testing.T, c *sim.Cluster) { c.OneActive() }, []trouble{serviceCrash, serviceCrash}}
-	exclusiveSetup = nightSetup{"exclusive", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); c.Exclusive() }, []trouble{serviceCrash, serviceCrash}}
-	hooksSetup     = nightSetup{"hooks", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); attaches(c) }, []trouble{serviceCrash, hookFailure}}
-	unitsSetup     = nightSetup{"units", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); c.Exclusive(); c.WithUnits(false) }, []trouble{unitCrash, unitCrash}}
-	databaseSetup  = nightSetup{"database", func(t *testing.T, c *sim.Cluster) { newDatabaseStory(t, c) }, []trouble{serverCrash, serverHang}}
+	plainSetup     = nightSetup{"plain", func(_ *testing.T, c *sim.Cluster) { c.OneActive() }, []trouble{serviceCrash, serviceCrash}, anyLayout}
+	exclusiveSetup = nightSetup{"exclusive", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); c.Exclusive() }, []trouble{serviceCrash, serviceCrash}, withQuorum}
+	hooksSetup     = nightSetup{"hooks", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); attaches(c) }, []trouble{serviceCrash, hookFailure}, anyLayout}
+	unitsSetup     = nightSetup{"units", func(_ *testing.T, c *sim.Cluster) { c.OneActive(); c.Exclusive(); c.WithUnits(false) }, []trouble{unitCrash, unitCrash}, withQuorum}
+	databaseSetup  = nightSetup{"database", func(t *testing.T, c *sim.Cluster) { newDatabaseStory(t, c) }, []trouble{serverCrash, serverHang}, withQuorum}
 )
 
 // nightFault is a trouble of a host.
@@ -104,7 +122,9 @@ type night struct {
 	t        *testing.T
 	random   *rand.Rand
 	troubles []trouble
-	begin    time.Time
+	// candidates has the hosts with the service.
+	candidates []*sim.Host
+	begin      time.Time
 
 	mu     sync.Mutex // guards what follows
 	faults []*nightFault
@@ -115,10 +135,17 @@ type night struct {
 const requestEvery = 50 * time.Millisecond
 
 // newNight returns a cluster that has served for a while. isTested gives it a client check.
-func newNight(t *testing.T, setup nightSetup, isTested bool, seed uint64) *night {
-	n := &night{Cluster: sim.NewSeededCluster(t, 3, seed), t: t, random: rand.New(rand.NewPCG(seed, 1))}
+func newNight(t *testing.T, setup nightSetup, size layout, isTested bool, seed uint64) *night {
+	n := &night{Cluster: sim.NewSeededCluster(t, size.hosts, seed), t: t, random: rand.New(rand.NewPCG(seed, 1))}
 	setup.write(t, n.Cluster)
+	n.candidates = n.Hosts[:size.candidates]
+	for _, h := range n.Hosts[size.candidates:] {
+		h.Edit(withoutService)
+	}
 	n.troubles = slices.Concat(ofAnyHost, setup.troubles)
+	if size.hosts == 4 {
+		n.troubles = append(n.troubles, uplinkLoss, uplinkLoss, uplinkLoss)
+	}
 	if isTested {
 		clientCheck(goodCheck)(n.Cluster)
 		n.World.SetWays(func(from, _ *sim.Host) sim.Way { return n.way(from) })
@@ -132,7 +159,7 @@ func newNight(t *testing.T, setup nightSetup, isTested bool, seed uint64) *night
 	n.Within(20*time.Second, "the master is active", func() string { return n.Acts(n.Hosts[0]) })
 	time.Sleep(10 * time.Second)
 	n.begin = time.Now()
-	n.note("%s, client-check: %v", setup.name, isTested)
+	n.note("%s, %+v, client-check: %v", setup.name, size, isTested)
 	go n.request(t.Context().Done())
 	time.Sleep(5 * time.Second)
 	t.Cleanup(func() {
@@ -160,13 +187,24 @@ func (n *night) lasting() []*nightFault {
 }
 
 func (n *night) has(h *sim.Host, troubles ...trouble) bool {
-	return slices.ContainsFunc(n.lasting(), func(f *nightFault) bool { return f.host == h && slices.Contains(troubles, f.trouble) })
+	return slices.ContainsFunc(n.lasting(), func(f *nightFault) bool { return n.hits(f, h) && slices.Contains(troubles, f.trouble) })
 }
 
-// holder returns the host that gets the packets for the virtual IP, or nil.
-func (n *night) holder() *sim.Host {
+func (n *night) hits(f *nightFault, h *sim.Host) bool {
+	return f.host == h || f.trouble == uplinkLoss && n.roomMate(f.host) == h
+}
+
+// roomMate returns the other host behind the same uplink. The client is in neither room.
+func (n *night) roomMate(h *sim.Host) *sim.Host { return n.Hosts[(slices.Index(n.Hosts, h)+2)%4] }
+
+// holder returns the host that gets the client's packets for the virtual IP, or nil.
+func (n *night) holder() *sim.Host { return n.holderFor(nil) }
+
+// holderFor is that for a tester.
+func (n *night) holderFor(from *sim.Host) *sim.Host {
 	for _, h := range n.Hosts {
-		if slices.Contains(n.World.VIPHolders(), h.Addr) && !n.has(h, cableLoss, switchFault) {
+		isOnItsSide := n.has(h, uplinkLoss) == n.has(from, uplinkLoss)
+		if slices.Contains(n.World.VIPHolders(), h.Addr) && !n.has(h, cableLoss, switchFault) && isOnItsSide {
 			return h
 		}
 	}
@@ -175,7 +213,7 @@ func (n *night) holder() *sim.Host {
 
 // way returns what a request gets now. from is a tester, or nil for the client.
 func (n *night) way(from *sim.Host) sim.Way {
-	switch h := n.holder(); {
+	switch h := n.holderFor(from); {
 	case h == nil, n.has(from, cableLoss, switchFault), n.has(h, portDrops):
 		return sim.Dropped
 	case n.has(h, portRefuses), !n.runsService(h):
@@ -207,7 +245,8 @@ type outcome string
 const (
 	clientServed outcome = "is served"
 	clientFails  outcome = "fails"
-	// clientInDoubt is not judged. A primary without a replica lets commits wait until it goes on alone; see also [night.forgive].
+	// clientInDoubt is not judged. A primary without a replica lets commits wait until it goes on alone, and no daemon
+	// can see some faults without a tester. See also [night.forgive].
 	clientInDoubt outcome = "may wait"
 )
 
@@ -220,13 +259,20 @@ func (n *night) outcome() outcome {
 		server := n.Database.Server(h)
 		return server.IsWritable() && server.Confirmed < server.Log.Len
 	}
-	switch {
+	switch h := n.holder(); {
+	case h != nil && n.runsService(h) && n.has(h, ofClients...) && n.lacksTester():
+		return clientInDoubt
 	case n.way(nil) != sim.Served:
 		return clientFails
 	case n.Database != nil && (!slices.ContainsFunc(n.Hosts, confirms) || slices.ContainsFunc(n.Hosts, hasWaitingCommits)):
 		return clientInDoubt
 	}
 	return clientServed
+}
+
+// lacksTester reports whether only one host of the service is present, so that nobody runs a client check.
+func (n *night) lacksTester() bool {
+	return len(n.candidates) == 2 && slices.ContainsFunc(n.candidates, func(h *sim.Host) bool { return n.has(h, absences...) })
 }
 
 // request is the client.
@@ -277,6 +323,9 @@ func (n *night) change() {
 	if holder := n.holder(); holder != nil && n.random.IntN(3) > 0 {
 		h = holder
 	}
+	if !slices.Contains(n.candidates, h) && !slices.Contains(ofAnyHost, trouble) {
+		h = n.candidates[n.random.IntN(len(n.candidates))]
+	}
 	isAway := func(h *sim.Host) bool { return n.has(h, absences...) }
 	isSecondAbsence := slices.Contains(absences, trouble) && slices.ContainsFunc(n.Hosts, isAway)
 	switch {
@@ -296,9 +345,9 @@ func (n *night) change() {
 	}
 }
 
-// deploy brings a trouble to all hosts.
+// deploy brings a trouble to all hosts of the service.
 func (n *night) deploy(trouble trouble) {
-	for _, h := range n.Hosts {
+	for _, h := range n.candidates {
 		if !n.has(h, trouble) {
 			n.inject(trouble, h)
 		}
@@ -351,6 +400,9 @@ func (n *night) inject(trouble trouble, h *sim.Host) *nightFault {
 		f.undo = h.Unplug()
 	case switchFault:
 		f.undo = n.Net.Cut(func(from, to netip.Addr) bool { return from != to && (from == h.Addr || to == h.Addr) })
+	case uplinkLoss:
+		isInRoom := func(a netip.Addr) bool { return a == h.Addr || a == n.roomMate(h).Addr }
+		f.undo = n.Net.Cut(func(from, to netip.Addr) bool { return isInRoom(from) != isInRoom(to) })
 	case serviceFreeze:
 		n.order(h, control.Order{Action: "freeze", Alias: sim.Service})
 		f.undo = func() { n.order(n.anyHost(), control.Order{Action: "unfreeze", Alias: sim.Service}) }
@@ -364,9 +416,12 @@ func (n *night) inject(trouble trouble, h *sim.Host) *nightFault {
 // repair ends a fault. Only a daemon that runs can end its drain.
 func (n *night) repair(f *nightFault) {
 	for _, other := range n.lasting() {
-		if f.trouble == hostDrain && other.host == f.host && slices.Contains(absences, other.trouble) {
+		if f.trouble == hostDrain && n.hits(other, f.host) && slices.Contains(absences, other.trouble) {
 			f = other
 		}
+	}
+	if f.trouble == portDrops && n.isNewlyActive(faultShows) { // two tests have not timed out yet
+		n.forgive(f.host)
 	}
 	f.undo()
 	n.note("%s: no longer: %s", nameOf(f.host), f.trouble)

@@ -22,6 +22,8 @@ const (
 	faultShows = 6 * time.Second
 	// repairShows is that time for a repair: two good checks, and the age of facts.
 	repairShows = 4 * time.Second
+	// verdictExpires is that time if a client check has failed, and no host is left to run it.
+	verdictExpires = 7500 * time.Millisecond
 	// journalsTake is how long a history waits for the journal of a silent host. The others are older by that.
 	journalsTake = 2 * time.Second
 	// inexact is by how much a beginning or an end may be wrong without a hedge: two intervals of a check, and a poll.
@@ -31,7 +33,7 @@ const (
 // blames has words of causes, with the faults of which they are true.
 var blames = map[string][]trouble{
 	"access denied": {badRelease},
-	"is dead":       {powerLoss, cableLoss, switchFault},
+	"is dead":       {powerLoss, cableLoss, switchFault, uplinkLoss},
 	"is drained":    {hostDrain},
 	"is stopped":    {daemonStop},
 	"no license":    {unitCrash},
@@ -74,11 +76,12 @@ func (n *night) isNewlyActive(within time.Duration) bool {
 	return slices.ContainsFunc(n.Hosts, func(h *sim.Host) bool { return slices.ContainsFunc(h.Journal(), begins) })
 }
 
-// wereAllPresent reports whether no host was away at a time, or so shortly before that the others still miss it.
-// Then nothing excuses a state other than down.
-func (n *night) wereAllPresent(at time.Time) bool {
+// canAllTell reports whether nothing excuses a state other than down at a time. That does a host that is away, or was so
+// shortly before that the others still miss it. So does a fault that only a client check shows, if one host runs that.
+func (n *night) canAllTell(at time.Time) bool {
 	return !slices.ContainsFunc(n.faults, func(f *nightFault) bool {
-		return slices.Contains(absences, f.trouble) && f.from.Before(at.Add(faultShows)) && cmp.Or(f.to, at).After(at.Add(-missed))
+		excuses := slices.Contains(absences, f.trouble) || len(n.candidates) == 2 && slices.Contains(ofClients, f.trouble)
+		return excuses && f.from.Before(at.Add(faultShows)) && cmp.Or(f.to, at).After(at.Add(-missed))
 	})
 }
 
@@ -86,7 +89,9 @@ func (n *night) wereAllPresent(at time.Time) bool {
 func (n *night) isInvented(cause, host string, from, to time.Time) bool {
 	for words, troubles := range blames {
 		had := func(f *nightFault) bool {
-			isThere := host == "" || host == nameOf(f.host) || host == f.host.Addr.String()
+			isThere := slices.ContainsFunc(n.Hosts, func(h *sim.Host) bool {
+				return n.hits(f, h) && (host == "" || host == nameOf(h) || host == h.Addr.String())
+			})
 			return isThere && slices.Contains(troubles, f.trouble) && !f.from.After(to) && !cmp.Or(f.to, to).Before(from)
 		}
 		if strings.Contains(cause, words) && !slices.ContainsFunc(n.faults, had) {
@@ -106,19 +111,23 @@ func (n *night) judgeStatus() {
 	}
 	n.note("        %s", said)
 	mustShow := n.failedAlways(now.Add(-faultShows), now) && !n.isNewlyActive(faultShows)
+	repairTakes := repairShows
+	if n.lacksTester() {
+		repairTakes = verdictExpires
+	}
 	switch {
 	case mustShow && state == availability.Up:
 		n.wrong("no client is served")
-	case mustShow && n.wereAllPresent(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
+	case mustShow && n.canAllTell(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
 		n.wrong("no client is served, and all hosts can tell")
-	case state.IsHarm() && n.servedAlways(now.Add(-repairShows), now):
+	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
 		n.wrong("all clients are served")
 	case state.IsHarm() && !v.Since.IsZero() && n.failedAlways(now.Add(-repairShows), now) && !n.isNewlyActive(time.Second/2):
 		n.judgeLength(v, now)
 	}
 	for _, c := range v.Causes {
 		since := now.Add(-faultShows)
-		if c.Code == problem.TakeoverFailed.Code { // it is about the past
+		if c.Code == problem.TakeoverFailed.Code || c.Code == problem.UnitDown.Code { // these tell of the last attempt
 			since = n.begin
 		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
@@ -190,10 +199,11 @@ func (n *night) judgeUptime(past why.History) {
 	var failing time.Duration
 	for at := n.begin; past.Until.Sub(at) > faultShows+journalsTake; at = at.Add(requestEvery) {
 		covers := func(from, to time.Time) bool { return !at.Before(from) && at.Before(cmp.Or(to, past.Until)) }
-		mayBeUnsure := len(past.Missing) > 0 || !n.wereAllPresent(at)
+		mayBeUnsure := len(past.Missing) > 0 || !n.canAllTell(at)
 		isTold := slices.ContainsFunc(past.Periods, func(p availability.Period) bool {
 			return covers(p.From, p.To) && (p.State == availability.Down || mayBeUnsure)
 		})
+		isTold = isTold || mayBeUnsure && len(past.Uptimes) == 0 // all of the time is unknown
 		for _, u := range past.Uptimes {
 			isTold = isTold || mayBeUnsure && slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
 		}

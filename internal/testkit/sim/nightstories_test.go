@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
 )
@@ -16,7 +17,7 @@ import (
 // tellNight runs a story about a service with a client check. It begins just after a sign of life in the first host's journal.
 func tellNight(t *testing.T, setup nightSetup, story func(n *night, active *sim.Host)) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, setup, true, 1)
+		n := newNight(t, setup, trio, true, 1)
 		defer n.Stop()
 		started := n.Hosts[0].Journal()[0].Time
 		time.Sleep(journal.AliveEvery - time.Since(started)%journal.AliveEvery)
@@ -225,4 +226,64 @@ func TestLaterFaultOfNextHostIsNoCause(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		n.wantHistory("2 outages", "!afterwards")
 	})
+}
+
+// One of two hosts is cut off, and the standby takes over. Only a third host can tell which, and needs over 11 s for that.
+func TestCutInPair(t *testing.T) {
+	for name, c := range map[string]struct {
+		layout
+		cutOff int
+		lasts  time.Duration
+		want   string
+	}{
+		"the standby":                     {pair, 1, 25 * time.Second, "perhaps an outage"},
+		"the active host":                 {pair, 0, 25 * time.Second, "cut off from server-01 failed for 3"},
+		"the standby, shortly":            {pairAndThird, 1, 11 * time.Second, "!was down"},
+		"the standby beside a third host": {pairAndThird, 1, 25 * time.Second, "no outage"},
+		"the active one beside a third":   {pairAndThird, 0, 25 * time.Second, "1 outage"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNight(t, plainSetup, c.layout, true, 1)
+				defer n.Stop()
+				cut := n.inject(switchFault, n.Hosts[c.cutOff])
+				n.watch(c.lasts)
+				n.repair(cut)
+				n.watch(20 * time.Second)
+				n.wantHistory(c.want)
+			})
+		})
+	}
+}
+
+// Two rooms with two hosts each lose each other, and both have witnesses. No journal says where the client is.
+func TestSplitInHalves(t *testing.T) {
+	for _, setup := range []nightSetup{plainSetup, exclusiveSetup} {
+		for room := range 2 {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNight(t, setup, quartet, true, 1)
+				defer n.Stop()
+				cut := n.inject(uplinkLoss, n.Hosts[room])
+				n.watch(25 * time.Second)
+				n.repair(cut)
+				n.watch(20 * time.Second)
+				n.wantHistory("perhaps an outage", "!was down")
+			})
+		}
+	}
+}
+
+// A host is moved free, and then shut down with the journal that has the command.
+func TestShutdownAfterMove(t *testing.T) {
+	for _, setup := range nightSetups {
+		t.Run(setup.name, func(t *testing.T) {
+			tellNight(t, setup, func(n *night, active *sim.Host) {
+				n.order(active, control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
+				n.watch(5 * time.Second)
+				n.inject(daemonStop, active)
+				n.watch(5 * time.Second)
+				n.wantHistory("moved it from server-01 to server-02", "!Cause: the daemon on server-01 was stopped")
+			})
+		})
+	}
 }

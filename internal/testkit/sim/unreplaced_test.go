@@ -113,7 +113,7 @@ func TestCutOfStandbyIsNoOutage(t *testing.T) {
 // Nobody tests, and gossip has not found the host dead yet.
 func TestLossDuringFreezeWithoutClientCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, false, 1)
+		n := newNight(t, plainSetup, trio, false, 1)
 		defer n.Stop()
 		n.inject(serviceFreeze, n.Hosts[1])
 		n.inject(powerLoss, n.Hosts[0])
