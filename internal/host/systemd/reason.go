@@ -23,7 +23,7 @@ func (s status) reason() string {
 	case state == Changing && p["ActiveState"] == "activating":
 		return "it is starting"
 	case state == Changing && p.isDown():
-		return "its job waits for other units"
+		return "it has a job in the queue of systemd"
 	case state == Changing && p["ActiveState"] == "deactivating" && p["Job"] == "": // it has ended by itself
 		return cmp.Or(p.failure(), "it is stopping")
 	case state == Changing && p["ActiveState"] != "deactivating":

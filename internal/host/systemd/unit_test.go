@@ -37,7 +37,7 @@ func TestStates(t *testing.T) {
 		{"ActiveState=active", Running, ""},
 		{"ActiveState=reloading|Job=7", Running, ""},
 		{"ActiveState=active|Job=7", Changing, "systemd is at work on it"},
-		{"Job=7", Changing, "its job waits for other units"},
+		{"Job=7", Changing, "it has a job in the queue of systemd"},
 		{"ActiveState=activating|SubState=start", Changing, "it is starting"},
 		{"ActiveState=maintenance", Changing, "systemd is at work on it"},
 		{"ActiveState=", Changing, "systemd is at work on it"}, // what is not known is not stopped
