@@ -93,18 +93,17 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	}
 	unstopped := c.watchStop(ctx, o.Alias, from.Address)
 	steps := []control.Step{c.awaitMove(ctx, o.Alias, user, from.Address, target, slices.Concat(others, active), begin)}
-	if inCloud && !steps[0].Failed {
-		release() // the new host may fail while the cloud moves
+	release() // the new host may fail while the cloud moves
+	if steps[0].Failed {
+		return append(steps, unstopped()...), nil
+	}
+	c.noteMove(ctx, o.Alias, user, from, target)
+	if inCloud {
 		ctx, cancel := context.WithTimeout(ctx, moveTime)
 		defer cancel()
 		steps = append(steps, c.confirmCloud(ctx, o.Alias, target, begin))
 	}
-	release()
-	if !steps[0].Failed {
-		steps = append(steps, warnings...)
-		c.noteMove(ctx, o.Alias, user, from, target)
-	}
-	return append(steps, unstopped()...), nil
+	return slices.Concat(steps, warnings, unstopped()), nil
 }
 
 // noteMove records a move in the journal of its target, which has had no hold. The former host is often switched off next.
