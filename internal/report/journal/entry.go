@@ -35,7 +35,7 @@ const (
 
 	// Replaced says that Peer has another daemon. The one before sent its last heartbeat Unnoticed seconds ago.
 	Replaced Event = "replaced"
-	// Missed says that no heartbeat came from Peer for Seconds until now. It was not found dead meanwhile.
+	// Missed says that no heartbeat came from Peer for Seconds until now. No entry has it as lost meanwhile.
 	Missed Event = "missed"
 	// Deaf says that no packet arrives at this machine, although two others should send some.
 	Deaf Event = "deaf"

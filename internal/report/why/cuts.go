@@ -22,13 +22,18 @@ func (t *timeline) silencesOf(host netip.Addr, when span) []*miss {
 }
 
 // silencesAround returns those of a host at a time. Hosts without the service know them only from gossip, which dates
-// them late. A loss that ended soon proves nothing: it can be hearsay, or the other side has not noticed its own yet.
+// them late. A loss that ends at once is hearsay. Unless all hosts have it, it has to last until the other
+// side of a split would have noticed its own.
 func (s *story) silencesAround(host netip.Addr, at time.Time) []*miss {
-	return selected(s.silencesOf(host, span{at, at.Add(estimateLags)}), func(m *miss) bool {
+	all, needed := s.silencesOf(host, span{at, at.Add(estimateLags)}), estimateLags
+	if len(all) >= len(s.nodes)-1 {
+		needed = heardLately
+	}
+	return selected(all, func(m *miss) bool {
 		if m.isShort || s.involves(m.by) {
 			return m.touches(span{at, at})
 		}
-		return m.to.Sub(m.noted) > estimateLags
+		return m.to.Sub(m.noted) > needed
 	})
 }
 
@@ -110,14 +115,14 @@ func (t *timeline) cuts(host netip.Addr, when span) []*miss {
 
 // findCuts notes those of all hosts.
 func (t *timeline) findCuts() {
-	paths := map[path][]*miss{}
+	t.paths = map[path][]*miss{}
 	for _, all := range t.silences {
 		for _, m := range all {
-			paths[path{m.by, m.node}] = append(paths[path{m.by, m.node}], m)
+			t.paths[path{m.by, m.node}] = append(t.paths[path{m.by, m.node}], m)
 		}
 	}
 	for host, all := range t.silences {
-		t.agreed[host] = agreedOf(all, paths)
+		t.agreed[host] = agreedOf(all, t.paths)
 	}
 }
 

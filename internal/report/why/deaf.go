@@ -30,7 +30,11 @@ func (s *story) deafRecords() (all []*record) {
 			if len(open) < needed {
 				continue
 			}
-			when := span{p.from, open[needed-1].to}.within(t.span)
+			when := span{p.from, open[needed-1].to}
+			if own := s.silenceAt(path{t.node, p.hosts[0]}, p.from); own != nil && when.from.Sub(own.from) < calm { // the witnesses are late
+				when = span{own.from, earliest(own.to, when.to)}
+			}
+			when = when.within(t.span)
 			if told != nil && told.touches(when) {
 				told.span = told.join(when)
 			} else if when.to.After(when.from) {

@@ -1,9 +1,12 @@
 package why
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
+
+	"murakumo/internal/core/roster"
 )
 
 // This file finds the cuts of which no journal says on which side the clients were.
@@ -13,11 +16,7 @@ func (s *story) isDisputed(r Reason) bool {
 	if r.Code != Unheard || s.service.IsExclusive() {
 		return false
 	}
-	soon := r.Time.Add(heardLately)
-	silent := span{r.Time, r.Time.Add(unnoticed)}
-	if m := s.silenceAt(path{r.Other, r.Node}, soon); m != nil {
-		silent = m.span
-	}
+	silent, soon := s.unheardTime(r), r.Time.Add(heardLately)
 	if s.knewOfCut(r.Node, silent) {
 		return false
 	}
@@ -27,14 +26,48 @@ func (s *story) isDisputed(r Reason) bool {
 	yieldedMeanwhile := func(t *tenure) bool {
 		return t.node == r.Node && t.end.Code == Yielded && silent.has(t.to) && silent.has(t.to.Add(heardLately))
 	}
+	isThird := func(c roster.Candidate) bool {
+		return c.Address != r.Node && c.Address != r.Other && !s.wasOff(c.Address, r.Other, silent) && !s.wasAway(c.Address, r.Time)
+	}
 	isOneWay := s.silenceAt(path{r.Node, r.Other}, soon) == nil && slices.ContainsFunc(s.tenures, yieldedMeanwhile)
 	hasWitness := slices.ContainsFunc(s.silencesAround(r.Node, soon), func(m *miss) bool { return !s.involves(m.by) })
-	return len(s.service.Candidates) == 2 && !isOneWay && !hasWitness
+	wereTwo := len(s.service.Candidates) == 2 || len(s.service.Candidates) > 2 && !slices.ContainsFunc(s.service.Candidates, isThird)
+	return wereTwo && !isOneWay && !hasWitness
+}
+
+// unheardTime returns for how long the host of a reason was not heard, as far as that is recorded.
+func (t *timeline) unheardTime(r Reason) span {
+	if m := t.silenceAt(path{r.Other, r.Node}, r.Time.Add(heardLately)); m != nil {
+		return m.span
+	}
+	return span{r.Time, r.Time.Add(unnoticed)}
+}
+
+// disputedParts returns when the host of a disputed reason served in a span, by its own records.
+func (s *story) disputedParts(r Reason, when span) (all []*lapse) {
+	for _, t := range selected(s.tenures, func(t *tenure) bool { return t.node == r.Node }) {
+		own := selected(t.lapses, func(l *lapse) bool { return l.why.Code != Unheard })
+		for _, served := range t.services(own) {
+			if part := served.within(when); part.to.After(part.from) {
+				all = append(all, &lapse{part, r})
+			}
+		}
+	}
+	return all
+}
+
+// disputeText says why such parts do not count as an outage.
+func (s *story) disputeText(r Reason, length time.Duration) string {
+	known := "No journal says on which side the clients were"
+	if s.knewOfCut(r.Other, s.unheardTime(r)) {
+		known = "No packet arrived at " + s.name(r.Other) + ", so probably no client noticed anything"
+	}
+	return fmt.Sprintf("%s. Any that were cut off from %s failed for %s or longer", known, s.name(r.Node), exactly(length))
 }
 
 // silenceAt returns the silence on a path at a time, or nil.
 func (t *timeline) silenceAt(p path, at time.Time) *miss {
-	return last(t.silencesOf(p.node, span{at, at}), func(m *miss) bool { return m.by == p.by })
+	return last(t.paths[p], func(m *miss) bool { return m.touches(span{at, at}) })
 }
 
 // knewOfCut reports whether a host has recorded in a span that it got no packet, or had no link.
@@ -42,17 +75,23 @@ func (t *timeline) knewOfCut(host netip.Addr, when span) bool {
 	return len(during(t.provedDeaf[host], when))+len(during(t.linkReturns[host], when)) > 0
 }
 
-// isOneSideOfSplit reports whether a host that others missed in a span had company: it still heard
-// another one, and the two missed those others together.
+// isOneSideOfSplit reports whether a host that others missed in a span had company.
 func (t *timeline) isOneSideOfSplit(host netip.Addr, when span) bool {
-	return slices.ContainsFunc(t.cuts(host, when), func(cut *miss) bool {
-		middle := cut.from.Add(cut.length(t.now) / 2)
-		if t.silenceAt(path{host, cut.by}, middle) == nil {
-			return false
+	cuts := t.cuts(host, when)
+	return slices.ContainsFunc(cuts[:min(len(cuts), maxWitnesses)], t.hadCompany)
+}
+
+// hadCompany reports whether the host of a cut still heard another one, and neither had contact with the witness.
+func (t *timeline) hadCompany(cut *miss) bool {
+	middle := cut.from.Add(cut.length(t.now) / 2)
+	missed := func(by, node netip.Addr) bool { return t.silenceAt(path{by, node}, middle) != nil }
+	if !missed(cut.node, cut.by) {
+		return false
+	}
+	for mate := range t.nodes {
+		if mate != cut.node && missed(mate, cut.by) && missed(cut.by, mate) && !missed(mate, cut.node) && !missed(cut.node, mate) {
+			return true
 		}
-		return slices.ContainsFunc(t.silencesOf(cut.by, span{middle, middle}), func(m *miss) bool {
-			wasMissedToo := t.silenceAt(path{cut.by, m.by}, middle) != nil
-			return m.by != host && wasMissedToo && t.silenceAt(path{m.by, host}, middle) == nil && t.silenceAt(path{host, m.by}, middle) == nil
-		})
-	})
+	}
+	return false
 }

@@ -142,8 +142,9 @@ func (s *story) nextOn(host netip.Addr, at time.Time, is func(*Event) bool) time
 func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) (_ Code, since time.Time) {
 	if run := last(s.runs[host], func(r *run) bool { return !r.from.After(at) }); run != nil {
 		switch {
-		case run.has(at): // it can have been cut off or paused for most of that time
-			if cuts := s.cuts(host, span{at, at}); cuts != nil && cuts[0].within(o.span).length(s.now) > o.length(s.now)/2 {
+		case run.has(at): // it can have been cut off alone, or paused, for most of that time
+			cuts := s.cuts(host, span{at, at})
+			if cuts != nil && cuts[0].within(o.span).length(s.now) > o.length(s.now)/2 && !s.hadCompany(cuts[0]) {
 				return StandbySilent, cuts[0].from
 			}
 		case run.stop != nil:

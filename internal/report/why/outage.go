@@ -149,7 +149,9 @@ func (s *story) gapsInService() (all []*outage) {
 // neverServed returns the outage of an alias that no journal has in service, if a host finds it down.
 func (s *story) neverServed() []*outage {
 	r := s.lastingRecord(func(r *record) bool { return r.state == availability.Down })
-	if r == nil {
+	if o := s.lossOfAllHosts(); r == nil && o != nil {
+		return []*outage{o}
+	} else if r == nil {
 		return nil
 	}
 	return []*outage{{span: r.span, reasons: []Reason{{Code: Unknown, Time: r.from, isNeverServed: true}}}}

@@ -291,6 +291,9 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		witnessed = witnessed || e.Node != node && s.involves(e.Node) && e.run.has(down.from) && e.run.has(down.to)
 	}
 	_, sign := s.allCrashed(r)
+	if tests := s.testsOfSilent(node, down); tests != nil { // the others have outlived it
+		sign = earliest(sign, tests[0].began())
+	}
 	// A host that was missed from then on may have lost the duty, and the end of its journal later.
 	heartbeat := s.lastHeartbeat(node, r.back)
 	if wasMissed := heard.After(r.to.Add(-unnoticed)); !wasMissed {
@@ -307,15 +310,20 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 	return latest(latest(r.to, sign), heard), isBound
 }
 
-// missesThatDate returns the misses that tell when a daemon crashed. Hosts without the service get no heartbeats,
-// and their estimate is seconds late. It counts only for a name, or if the journal has no signs of life.
+// missesThatDate returns the misses that tell when a daemon crashed. Hosts without the service get no heartbeats, nor may a daemon
+// that started later, and their estimate is seconds late. It counts only for a name, or if the journal has no signs of life.
 func (s *story) missesThatDate(node netip.Addr, r *run) []*miss {
 	all := s.missesOf(node, span{r.to, r.back})
-	byCandidates := selected(all, func(m *miss) bool { return s.involves(m.by) })
+	byCandidates := selected(all, func(m *miss) bool { return s.involves(m.by) && !s.startedIn(m.by, span{r.to, m.from}) })
 	if byCandidates == nil && (s.dutiless || !r.signed) {
 		return all
 	}
 	return byCandidates
+}
+
+// startedIn reports whether a daemon of a host has started in a span.
+func (t *timeline) startedIn(host netip.Addr, when span) bool {
+	return slices.ContainsFunc(t.runs[host], func(r *run) bool { return when.has(r.from) })
 }
 
 // crash returns the reason for a daemon that did not stop by itself.

@@ -107,6 +107,7 @@ type timeline struct {
 	misses []*miss
 	// silences has by host the misses in which no heartbeats came from it, also the short ones. See cuts for agreed.
 	silences, agreed map[netip.Addr][]*miss
+	paths            map[path][]*miss         // the same silences
 	silentTests      map[string][]*silentTest // by alias, those of one tester in order
 	isolated         map[netip.Addr][]*miss   // see isolations
 	linkReturns      map[netip.Addr][]*Event

@@ -16,11 +16,13 @@ import (
 // addFailedTests notes that a host served nobody while it was cut off alone, and all of two or more testers failed.
 func (s *story) addFailedTests(t *tenure) {
 	for _, cut := range s.cuts(t.node, t.span) {
-		if hasEnded := t.to.Before(cut.from.Add(unnoticed)); hasEnded || t.explains(cut) || s.isOneSideOfSplit(t.node, cut.span) {
+		if hasEnded := t.to.Before(cut.from.Add(unnoticed)); hasEnded || t.explains(cut) {
 			continue
 		}
 		for _, failed := range s.timesOfResults(t.node, cut.span, results.allFail) {
-			t.lapses = append(t.lapses, &lapse{failed, s.whyTestsFailed(t, cut, failed)})
+			if !s.hadCompany(cut) {
+				t.lapses = append(t.lapses, &lapse{failed, s.whyTestsFailed(t, cut, failed)})
+			}
 		}
 	}
 }
@@ -82,8 +84,10 @@ func (s *story) disputedSilences(t *tenure) []*miss {
 			return c.Address != m.by && c.Address != m.node && s.ran(c.Address, m.span)
 		}
 		hasWaited := slices.ContainsFunc(during(s.timeline.events[s.alias], m.widened(calm)), isWait)
-		standbyWasCut := s.cuts(m.by, m.span) != nil && !s.isOneSideOfSplit(m.by, m.span)
-		return hasWaited && !t.explains(m) && !slices.ContainsFunc(s.service.Candidates, isThird) && !standbyWasCut
+		if !hasWaited || t.explains(m) || slices.ContainsFunc(s.service.Candidates, isThird) {
+			return false
+		}
+		return s.cuts(m.by, m.span) == nil || s.isOneSideOfSplit(m.by, m.span)
 	})
 }
 

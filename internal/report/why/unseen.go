@@ -38,7 +38,7 @@ func (s *story) mayBeShorter(o *outage) bool {
 		}
 		return r.problem == string(problem.StillUnreached.Code) || r.problem == string(problem.TestedListenerDown.Code)
 	}
-	return o.atMost || slices.ContainsFunc(o.reasons, isPresumed)
+	return o.atMost && !o.beginsUnrecorded() || slices.ContainsFunc(o.reasons, isPresumed)
 }
 
 // isUnwatchedBeside reports whether a host with a journal had the service just before or after an outage, and nobody saw what its clients got.
@@ -58,9 +58,15 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		if i+1 < len(o.reasons) {
 			part.to = o.reasons[i+1].Time
 		}
+		if unrecorded := s.unrecordedPart(r, part); unrecorded != nil {
+			all = append(all, unrecorded)
+			continue
+		}
 		silent := part
 		switch {
-		case s.isDisputed(r): // all of it
+		case s.isDisputed(r):
+			all = append(all, s.disputedParts(r, part)...)
+			continue
 		case r.Code == Unheard:
 			part.to = s.reachedOthersUntil(r, part)
 		case r.Code == Unserved: // a host that falls silent does not learn that its tests pass again
@@ -280,12 +286,13 @@ func (s *story) unseenTexts(o *outage) (all []string) {
 
 func (s *story) unseenText(why Reason, length time.Duration) string {
 	if s.isDisputed(why) {
-		return fmt.Sprintf("No journal says on which side the clients were. Those that were cut off from %s failed for %s or longer",
-			s.name(why.Node), exactly(length))
+		return s.disputeText(why, length)
 	}
 	text := "For %s of this time, %s still had the virtual IP, and may have served clients"
 	if why.Code == Unheard {
 		text = "For %s of this time, %s still reached other hosts, and may have served clients"
+	} else if why.Code == Unknown {
+		text = "For %s of this time, %s may have served clients: its journal is missing"
 	} else if s.dutiless {
 		text = "For %s of this time, DNS still had the address of %s, which may have served clients"
 	}

@@ -7,6 +7,7 @@
 //	tenure.go, seen.go, story.go     who was active when, joined by the references that hosts recorded
 //	outage.go, removal.go, harm.go   when clients were not served
 //	unseen.go, halts.go              which parts of that nobody knows, and when no daemon ran
+//	disputes.go, unrecorded.go       such parts in a partition, and beside a missing journal
 //	incident.go, hosts.go, ended.go  incidents, with coded reasons, and how problems ended
 //	lanes.go, uptime.go              what clients got at each time, and the sums of that
 //	history.go, chronicle.go         all of it for mrkmctl why --since, and for the page

@@ -69,7 +69,7 @@ var (
 	// ofAnyHost can hit each set-up, and ofClients only one in which a client check can see them.
 	ofAnyHost = []trouble{powerLoss, powerLoss, daemonStop, cableLoss, switchFault, hostDrain, serviceFreeze}
 	ofClients = []trouble{portRefuses, portDrops, badRelease}
-	// absences hit one host or room at a time.
+	// absences hit one host or room at a time, but see [night.mayGoOffToo].
 	absences = []trouble{powerLoss, daemonStop, daemonRestart, cableLoss, switchFault, uplinkLoss}
 	// deployed can hit all hosts at once.
 	deployed = []trouble{badRelease, serviceCrash, unitCrash, hookFailure}
@@ -271,9 +271,7 @@ func (n *night) outcome() outcome {
 }
 
 // lacksTester reports whether only one host of the service is present, so that nobody runs a client check.
-func (n *night) lacksTester() bool {
-	return len(n.candidates) == 2 && slices.ContainsFunc(n.candidates, func(h *sim.Host) bool { return n.has(h, absences...) })
-}
+func (n *night) lacksTester() bool { return len(n.present(n.candidates)) < 2 }
 
 // request is the client.
 func (n *night) request(end <-chan struct{}) {
@@ -327,7 +325,7 @@ func (n *night) change() {
 		h = n.candidates[n.random.IntN(len(n.candidates))]
 	}
 	isAway := func(h *sim.Host) bool { return n.has(h, absences...) }
-	isSecondAbsence := slices.Contains(absences, trouble) && slices.ContainsFunc(n.Hosts, isAway)
+	isSecondAbsence := slices.Contains(absences, trouble) && slices.ContainsFunc(n.Hosts, isAway) && !n.mayGoOffToo(trouble)
 	switch {
 	case n.random.IntN(4) < len(lasting), isAway(h), n.has(h, trouble), isSecondAbsence:
 		n.repair(lasting[n.random.IntN(len(lasting))])
@@ -343,6 +341,17 @@ func (n *night) change() {
 	default:
 		n.inject(trouble, h)
 	}
+}
+
+// mayGoOffToo reports whether a trouble can take one more host away: none is cut off, and one is left to ask.
+func (n *night) mayGoOffToo(trouble trouble) bool {
+	isCutOff := func(h *sim.Host) bool { return n.has(h, cableLoss, switchFault, uplinkLoss) }
+	return (trouble == powerLoss || trouble == daemonStop) && len(n.present(n.Hosts)) > 1 && !slices.ContainsFunc(n.Hosts, isCutOff)
+}
+
+// present returns those of some hosts that are not away.
+func (n *night) present(hosts []*sim.Host) []*sim.Host {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *sim.Host) bool { return n.has(h, absences...) })
 }
 
 // deploy brings a trouble to all hosts of the service.
@@ -432,7 +441,7 @@ func (n *night) repair(f *nightFault) {
 
 // anyHost returns one on which an operator can log in.
 func (n *night) anyHost() *sim.Host {
-	hosts := slices.DeleteFunc(slices.Clone(n.Hosts), func(h *sim.Host) bool { return n.has(h, absences...) })
+	hosts := n.present(n.Hosts)
 	return hosts[n.random.IntN(len(hosts))]
 }
 

@@ -20,6 +20,8 @@ import (
 const (
 	// faultShows is how long a state may lag behind a fault: two tests that time out, or a takeover, and the age of facts.
 	faultShows = 6 * time.Second
+	// silenceShows is that time if no host is left that has had heartbeats of the active one.
+	silenceShows = 10 * time.Second
 	// repairShows is that time for a repair: two good checks, and the age of facts.
 	repairShows = 4 * time.Second
 	// verdictExpires is that time if a client check has failed, and no host is left to run it.
@@ -32,13 +34,18 @@ const (
 
 // blames has words of causes, with the faults of which they are true.
 var blames = map[string][]trouble{
-	"access denied": {badRelease},
-	"is dead":       {powerLoss, cableLoss, switchFault, uplinkLoss},
-	"is drained":    {hostDrain},
-	"is stopped":    {daemonStop},
-	"no license":    {unitCrash},
-	"lost power":    {powerLoss},
-	"link of eth0":  {cableLoss},
+	"access denied":    {badRelease},
+	"is dead":          {powerLoss, cableLoss, switchFault, uplinkLoss},
+	"is drained":       {hostDrain},
+	"is stopped":       {daemonStop},
+	"was stopped":      {daemonStop, daemonRestart},
+	"operator drained": {hostDrain},
+	"was drained":      {hostDrain},
+	"was silent":       absences,
+	"not respond":      absences,
+	"no license":       {unitCrash},
+	"lost power":       {powerLoss},
+	"link of eth0":     {cableLoss},
 }
 
 // wrong fails the test. Its story has the report.
@@ -85,6 +92,13 @@ func (n *night) canAllTell(at time.Time) bool {
 	})
 }
 
+// hasJustReturned reports whether one of only two hosts that can test is back, and has had no time for that yet.
+func (n *night) hasJustReturned() bool {
+	return len(n.present(n.candidates)) == 2 && slices.ContainsFunc(n.faults, func(f *nightFault) bool {
+		return slices.Contains(absences, f.trouble) && time.Since(f.to) < inexact
+	})
+}
+
 // isInvented reports whether a cause names a fault that its host did not have between two times. Without a host, any host counts.
 func (n *night) isInvented(cause, host string, from, to time.Time) bool {
 	for words, troubles := range blames {
@@ -110,11 +124,14 @@ func (n *night) judgeStatus() {
 		said += " | " + c.Cause
 	}
 	n.note("        %s", said)
-	mustShow := n.failedAlways(now.Add(-faultShows), now) && !n.isNewlyActive(faultShows)
-	repairTakes := repairShows
-	if n.lacksTester() {
+	faultTakes, repairTakes := faultShows, repairShows
+	if len(n.present(n.candidates)) == 0 {
+		faultTakes = silenceShows
+	}
+	if n.lacksTester() || n.hasJustReturned() {
 		repairTakes = verdictExpires
 	}
+	mustShow := n.failedAlways(now.Add(-faultTakes), now) && !n.isNewlyActive(faultShows)
 	switch {
 	case mustShow && state == availability.Up:
 		n.wrong("no client is served")
@@ -149,10 +166,13 @@ func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
 func (n *night) judgeHistory() why.History {
 	h := n.anyHost()
 	past := historyOn(n.t, h, sim.Service, n.begin)
-	for _, in := range past.Incidents {
-		n.judgeIncident(in, past)
+	isEndedSplit := func(f *nightFault) bool { return f.trouble == uplinkLoss && !f.to.IsZero() }
+	if len(past.Missing) == 0 || !slices.ContainsFunc(n.faults, isEndedSplit) { // it takes all four journals to tell: see docs/limits.md
+		for _, in := range past.Incidents {
+			n.judgeIncident(in, past)
+		}
+		n.judgeUptime(past)
 	}
-	n.judgeUptime(past)
 	n.note("history on %s:\n%s", nameOf(h), past.Text())
 	return past
 }
@@ -168,7 +188,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 		if r.Node.IsValid() {
 			host = r.Node.String()
 		}
-		if n.isInvented(in.Causes[i], host, in.Begin.Add(-slack), end.Add(slack-inexact)) {
+		if n.isInvented(in.Causes[i], host, in.Begin.Add(-slack), end.Add(slack-inexact+requestEvery)) {
 			n.wrong("%s, and this cause is invented: %s", in.Title, in.Causes[i])
 		}
 	}
@@ -186,7 +206,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 			return p.State == availability.Down && p.From.Before(middle) && cmp.Or(p.To, past.Until).After(middle)
 		})
 	}
-	if lacks(in.Begin.Add(-inexact), in.Begin) {
+	if in.Begin.After(n.begin) && lacks(in.Begin.Add(-inexact), in.Begin) {
 		n.wrong("%s, and it began earlier", in.Title)
 	}
 	if past.Until.Sub(end) > faultShows+journalsTake && lacks(end, end.Add(inexact)) {

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -228,7 +229,7 @@ func TestLaterFaultOfNextHostIsNoCause(t *testing.T) {
 	})
 }
 
-// One of two hosts is cut off, and the standby takes over. Only a third host can tell which, and needs over 11 s for that.
+// One of two hosts is cut off, and the standby takes over. Only a third host can tell which, and needs about 15 s for that.
 func TestCutInPair(t *testing.T) {
 	for name, c := range map[string]struct {
 		layout
@@ -268,6 +269,61 @@ func TestSplitInHalves(t *testing.T) {
 				n.repair(cut)
 				n.watch(20 * time.Second)
 				n.wantHistory("perhaps an outage", "!was down")
+			})
+		}
+	}
+}
+
+// A third host that is stopped is no witness.
+func TestCutBesideStoppedHost(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
+		n.inject(daemonStop, n.Hosts[2])
+		n.watch(5 * time.Second)
+		cut := n.inject(switchFault, n.Hosts[1])
+		n.watch(25 * time.Second)
+		n.repair(cut)
+		n.watch(10 * time.Second)
+		n.wantHistory("!was down")
+	})
+}
+
+// The standby cannot take over during a cut. Once the active host is off, it does not matter where the clients are.
+func TestPowerLossDuringDisputedCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, hooksSetup, pair, false, 1)
+		defer n.Stop()
+		n.inject(hookFailure, n.Hosts[1])
+		cut := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(15 * time.Second)
+		off := n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(time.Minute)
+		n.repair(cut)
+		n.repair(off)
+		time.Sleep(20 * time.Second)
+		n.wantHistory("1 outage", "lost power")
+	})
+}
+
+// The first host is away for a minute, and the second one serves. That one is lost with its journal before the first is back.
+func TestOnlyLostHostKnowsThatItServed(t *testing.T) {
+	for _, size := range []layout{pair, pairAndThird} {
+		for _, absence := range []trouble{daemonStop, powerLoss} {
+			t.Run(fmt.Sprint(size, absence), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					n := newNight(t, plainSetup, size, true, 1)
+					defer n.Stop()
+					time.Sleep(time.Minute)
+					first := n.inject(absence, n.Hosts[0])
+					time.Sleep(time.Minute)
+					n.inject(absence, n.Hosts[1])
+					time.Sleep(20 * time.Second)
+					if size == pairAndThird {
+						n.wantHistory("!no outage")
+					}
+					n.repair(first)
+					n.watch(20 * time.Second)
+					n.wantHistory("was down for at least", "server-02 may have served clients")
+				})
 			})
 		}
 	}
