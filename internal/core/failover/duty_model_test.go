@@ -260,7 +260,7 @@ func (f *fleet) run(d time.Duration) {
 				if i < 0 {
 					to.known, i = append(to.known, m.record), len(to.known)
 				}
-				if m.record.Number >= to.known[i].Number {
+				if was := to.known[i]; m.record.Number > was.Number || m.record.Number == was.Number && m.record.Acted >= was.Acted { // gossip has versions
 					to.known[i] = m.record
 				}
 				to.known[i].Heartbeat, to.known[i].HearsUs, to.known[i].Accepted = f.now, m.hears, time.Time{}
