@@ -132,6 +132,7 @@ var (
 	WaitSilence    = define("wait-silence", "the rest of takeover-after, which is {detail} from the last heartbeat of {node}")
 	WaitKernel     = define("wait-kernel", "the daemon on {node}, whose host still accepted connections")
 	WaitNeighbours = define("wait-neighbours", "the virtual IP to be free on the network")
+	WaitHosts      = define("wait-hosts", "an answer of another host after its start, because that one could be active")
 	WaitLease      = define("wait-lease", "the lease")
 	WaitRounds     = define("wait-rounds", "the rounds of activity-check")
 	WaitData       = define("wait-data", "the data of {node}") // with a detail, those of another host would do, too

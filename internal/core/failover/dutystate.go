@@ -70,6 +70,8 @@ type company struct {
 	// Offline reports that no messages of other nodes can arrive: gossip has not started, no other node has accepted this
 	// one since its start, the network link is down, or the others refuse this node's auth-key. It takes no duty then, and keeps the one that it has.
 	Offline bool
+	// Unadmitted reports that it is offline because it has heard no other node since its start. It is only for reports.
+	Unadmitted bool
 	// Alone reports that no other node has responded for so long that this one waits no longer.
 	Alone bool
 	// Complete reports whether the records of all reachable nodes are known.

@@ -106,7 +106,7 @@ var (
 	Alone = Define[Isolation](Row{
 		Code: "alone", Kind: KindDead, Severity: Warning, Explains: append([]Code{NoVoters.Code}, ofMissingHost...), Journaled: true,
 		Title: "{host} is isolated", Reason: "no response from {peers}",
-		Remedy: "If these hosts reach each other, the fault is on {host}: look at its network, its routes, its firewall (port {port}, UDP and TCP) and its auth-key.",
+		Remedy: "If these hosts reach each other, the fault is on {host}: look at its network, its routes, its firewall (port {port}, UDP and TCP) and its auth-key. If they are off, boot them.",
 	})
 	LeftAlone = Alone.If("they went one after the other", Row{
 		Title: "{host} hears no other host",

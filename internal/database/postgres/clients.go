@@ -51,6 +51,9 @@ func (c *session) readClients(ctx context.Context) (database.Clients, error) {
 	}
 	if counts.Connected >= counts.Limit-counts.Reserved {
 		clients.Full = fmt.Sprintf("%d of %d connections are in use, %s", counts.Connected, counts.Limit, counts.Busiest)
+		if free := counts.Limit - counts.Connected; free > 0 {
+			clients.Full += fmt.Sprintf("; the other %d are reserved, as by superuser_reserved_connections", free)
+		}
 	}
 	return clients, nil
 }

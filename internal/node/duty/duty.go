@@ -349,7 +349,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 			at.Excluded = cmp.Or(at.Excluded, foreign)
 		}
 	}
-	if !wake.IsClosed(x.Gossip.Admitted()) {
+	if at.Unadmitted = !wake.IsClosed(x.Gossip.Admitted()); at.Unadmitted {
 		at.Offline, unknown = true, "no other host has sent its records yet; if there is none, this one may act 10 s after its start, or a minute after its network link came up if its gateway does not answer"
 	}
 	inUse, by := x.vipInUse()

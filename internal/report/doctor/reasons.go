@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
@@ -34,8 +35,21 @@ func (x *search) noteReasons(s Service, impacts []impact) {
 		if waysOut[f.Code] != nil && isOnlyObstacle(f, s, impacts) {
 			f.endsOutage = true
 			f.Remedy = waysOut[f.Code].Remedy
+			if x.hasDatabase(s) {
+				f.Remedy = mayAwaitData + strings.ToLower(f.Remedy[:1]) + f.Remedy[1:]
+			}
 		}
 	}
+}
+
+// mayAwaitData limits a way out for a database. Only a takeover finds out whose data it needs.
+const mayAwaitData = "Unless the takeover has to wait for the data of a failed host, "
+
+func (x *search) hasDatabase(s Service) bool {
+	return slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool {
+		_, has := cmp.Or(x.hosts[c.Address], &Host{}).Facts.Standings[s.Name]
+		return has
+	})
 }
 
 // noteRemovals adds the hosts that an operator has removed from a service which no host serves. One

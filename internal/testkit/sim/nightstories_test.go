@@ -323,6 +323,9 @@ func TestOnlyLostHostKnowsThatItServed(t *testing.T) {
 					n.repair(first)
 					n.watch(20 * time.Second)
 					n.wantHistory("was down for at least", "server-02 may have served clients")
+					if size == pair {
+						n.wantHistory("for an answer of another host after its start")
+					}
 				})
 			})
 		}

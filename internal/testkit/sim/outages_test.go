@@ -158,7 +158,7 @@ func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 		if away != nil && away.Addr == r.Node {
 			return true
 		}
-	case why.Free, why.Preempted, why.Meanwhile, "wait-lease", "wait-neighbours", "wait-rounds", "wait-release", "wait-obstacle":
+	case why.Free, why.Preempted, why.Meanwhile, "wait-lease", "wait-neighbours", "wait-hosts", "wait-rounds", "wait-release", "wait-obstacle":
 		return true // they follow from any fault, and blame none
 	case why.StandbyStopped:
 		r.Code = why.Stopped

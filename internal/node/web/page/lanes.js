@@ -13,6 +13,7 @@ const words = {
   'alias-removed': 'removed', 'service-died': 'service died', 'hook-failed': 'hook failed', 'takeover-failed': 'takeover failed', unknown: 'does not serve',
   'wait-hook': 'waits for a hook', 'wait-release': 'waits for the release', 'wait-order': 'drained or frozen', 'wait-health': 'waits for its service',
   'wait-obstacle': 'waits', 'wait-kernel': 'waits for a sign of life', 'wait-neighbours': 'waits for the address', 'wait-lease': 'waits for the lease',
+  'wait-hosts': 'waits for other hosts',
   'wait-rounds': 'waits for its rounds', 'wait-data': 'waits for data', 'wait-commit': 'waits for a commit', 'wait-silence': 'waits for a sign of life',
 };
 const states = { unknown: 'unknown', idle: 'not active', starting: 'takes over', stopping: 'releases', split: 'two hosts active' };
