@@ -52,7 +52,7 @@ func (d *dutyStep) awaited() cause.Cause {
 	switch {
 	case served, d.hasDuty(), d.Stopped, !d.at.Present:
 		return cause.Cause{}
-	case d.at.Unadmitted:
+	case d.at.Unadmitted && d.at.Unreachable == "":
 		return cause.WaitHosts
 	case d.at.Offline && d.Awaits.Is(cause.WaitObstacle) && d.Awaits.Detail == d.at.Obstacle:
 		return d.Awaits // the obstacle can be what has taken it offline

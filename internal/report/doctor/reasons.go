@@ -35,7 +35,7 @@ func (x *search) noteReasons(s Service, impacts []impact) {
 		if waysOut[f.Code] != nil && isOnlyObstacle(f, s, impacts) {
 			f.endsOutage = true
 			f.Remedy = waysOut[f.Code].Remedy
-			if x.hasDatabase(s) {
+			if (f.Code == problem.Drained.Code || f.Code == problem.Frozen.Code) && x.hasDatabase(s) {
 				f.Remedy = mayAwaitData + strings.ToLower(f.Remedy[:1]) + f.Remedy[1:]
 			}
 		}

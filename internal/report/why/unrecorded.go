@@ -7,35 +7,28 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
+	"murakumo/internal/report/journal"
 )
 
 // This file has the times in which no host of a service ran that has sent its journal. Nobody else records who is active.
 
-// unrecordedPart returns the beginning of an outage in which a host without a journal may have served, or nil.
-// r is why the last host with a journal went away.
-func (s *story) unrecordedPart(r Reason, when span) *lapse {
-	own := last(s.runs[r.Node], func(run *run) bool { return run.from.Before(when.from) })
-	if r.Code != Stopped && r.Code != Crashed || s.dutiless || own == nil || own.lasts() {
+// unrecordedHosts returns the hosts without a journal that may have served during an outage, after the last host
+// with a journal went away. That makes its length an upper bound, and no shorter: they can have been frozen, or without a quorum.
+func (s *story) unrecordedHosts(o *outage) []netip.Addr {
+	first := o.reasons[0]
+	own := last(s.runs[first.Node], func(r *run) bool { return r.from.Before(o.from) })
+	if first.Code != Stopped && first.Code != Crashed || s.dutiless || own == nil || own.lasts() {
 		return nil
 	}
-	gone := latest(when.from, own.to).Add(moment)
-	when.to = earliest(when.to, s.firstRunAfter(gone))
-	part := &lapse{span: span{when.from, when.from}}
-	for _, host := range s.possibleServers(gone) {
-		until := when.to
-		for _, away := range s.givenUp(host, when.from) {
-			if away.touches(span{when.to, when.to}) {
-				until = away.from
-			}
-		}
-		if until.After(part.to) {
-			part.to, part.why = until, Reason{Code: Unknown, Node: host}
-		}
-	}
-	if length := part.length(s.now); length <= moment || r.Code == Crashed && length <= unnoticed { // too short for a takeover
+	gone := latest(o.from, own.to).Add(moment)
+	unrecorded := span{gone, earliest(o.to, s.firstRunAfter(gone))}
+	if unrecorded.length(s.now) <= 0 {
 		return nil
 	}
-	return part
+	hasAll := func(away span) bool { return away.has(unrecorded.from) && !away.to.Before(unrecorded.to) }
+	return selected(slices.SortedFunc(maps.Keys(s.nodes), netip.Addr.Compare), func(host netip.Addr) bool {
+		return s.runs[host] == nil && s.mayBeCandidate(host) && !slices.ContainsFunc(s.givenUp(host, o.from), hasAll)
+	})
 }
 
 // firstRunAfter returns the earliest start of a daemon with the service that ran after a time.
@@ -49,27 +42,10 @@ func (s *story) firstRunAfter(at time.Time) time.Time {
 	return first
 }
 
-// possibleServers returns the hosts without a journal that may have had the service at a time.
-func (s *story) possibleServers(at time.Time) []netip.Addr {
-	off, areCandidatesKnown := 0, false
-	for _, runs := range s.runs {
-		if r := last(runs, func(r *run) bool { return r.has(at) }); r == nil {
-			off++
-		} else if r.lasts() { // a daemon that starts later lacks the records of a lost host
-			areCandidatesKnown = true
-		}
-	}
-	if lacksQuorum := s.service.IsExclusive() && 2*off >= len(s.nodes); lacksQuorum {
-		return nil
-	}
-	return selected(slices.SortedFunc(maps.Keys(s.nodes), netip.Addr.Compare), func(host netip.Addr) bool {
-		return s.runs[host] == nil && (s.involves(host) || !areCandidatesKnown)
-	})
-}
-
-// beginsUnrecorded reports whether an outage begins with such a part.
-func (o *outage) beginsUnrecorded() bool {
-	return len(o.unseen) > 0 && o.unseen[0].why.Code == Unknown && o.unseen[0].from.Equal(o.from)
+// mayBeCandidate is also true of a host that no running daemon has met: the table lacks its records.
+func (s *story) mayBeCandidate(host netip.Addr) bool {
+	isMeeting := func(e *Event) bool { return e.is(journal.Joined) && e.Entry.Peer == host && e.run.lasts() }
+	return s.involves(host) || !slices.ContainsFunc(s.timeline.events[""], isMeeting)
 }
 
 // lossOfAllHosts returns the outage of a service whose hosts are all gone with their journals, or nil.
@@ -82,6 +58,6 @@ func (s *story) lossOfAllHosts() *outage {
 	if lastOne.Since.IsZero() {
 		return nil
 	}
-	mayBeIsolated := len(s.runs) == 1 && lastOne.IsSilent()
+	mayBeIsolated := 2*len(s.runs) <= len(s.nodes) && slices.ContainsFunc(hosts, roster.Candidate.IsSilent)
 	return &outage{span: span{lastOne.Since, forever}, reasons: []Reason{{Code: Unknown, Time: lastOne.Since}}, unsure: mayBeIsolated}
 }

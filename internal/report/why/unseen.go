@@ -38,7 +38,7 @@ func (s *story) mayBeShorter(o *outage) bool {
 		}
 		return r.problem == string(problem.StillUnreached.Code) || r.problem == string(problem.TestedListenerDown.Code)
 	}
-	return o.atMost && !o.beginsUnrecorded() || slices.ContainsFunc(o.reasons, isPresumed)
+	return o.atMost || slices.ContainsFunc(o.reasons, isPresumed) || s.unrecordedHosts(o) != nil
 }
 
 // isUnwatchedBeside reports whether a host with a journal had the service just before or after an outage, and nobody saw what its clients got.
@@ -57,10 +57,6 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		part := span{r.Time, o.to}
 		if i+1 < len(o.reasons) {
 			part.to = o.reasons[i+1].Time
-		}
-		if unrecorded := s.unrecordedPart(r, part); unrecorded != nil {
-			all = append(all, unrecorded)
-			continue
 		}
 		silent := part
 		switch {
@@ -291,8 +287,6 @@ func (s *story) unseenText(why Reason, length time.Duration) string {
 	text := "For %s of this time, %s still had the virtual IP, and may have served clients"
 	if why.Code == Unheard {
 		text = "For %s of this time, %s still reached other hosts, and may have served clients"
-	} else if why.Code == Unknown {
-		text = "For %s of this time, %s may have served clients: its journal is missing"
 	} else if s.dutiless {
 		text = "For %s of this time, DNS still had the address of %s, which may have served clients"
 	}

@@ -166,15 +166,21 @@ func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
 func (n *night) judgeHistory() why.History {
 	h := n.anyHost()
 	past := historyOn(n.t, h, sim.Service, n.begin)
-	isEndedSplit := func(f *nightFault) bool { return f.trouble == uplinkLoss && !f.to.IsZero() }
-	if len(past.Missing) == 0 || !slices.ContainsFunc(n.faults, isEndedSplit) { // it takes all four journals to tell: see docs/limits.md
-		for _, in := range past.Incidents {
+	for _, in := range past.Incidents {
+		if !n.isInUntoldSplit(in.Begin, past) {
 			n.judgeIncident(in, past)
 		}
-		n.judgeUptime(past)
 	}
+	n.judgeUptime(past)
 	n.note("history on %s:\n%s", nameOf(h), past.Text())
 	return past
+}
+
+// isInUntoldSplit reports whether a time is in a split that is over, and of which a history lacks a journal: see docs/limits.md.
+func (n *night) isInUntoldSplit(at time.Time, past why.History) bool {
+	return len(past.Missing) > 0 && slices.ContainsFunc(n.faults, func(f *nightFault) bool {
+		return f.trouble == uplinkLoss && at.After(f.from.Add(-inexact)) && at.Before(f.to)
+	})
 }
 
 func (n *night) judgeIncident(in why.Incident, past why.History) {
@@ -227,7 +233,7 @@ func (n *night) judgeUptime(past why.History) {
 		for _, u := range past.Uptimes {
 			isTold = isTold || mayBeUnsure && slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
 		}
-		if failing += requestEvery; isTold || !n.failedAlways(at, at) {
+		if failing += requestEvery; isTold || !n.failedAlways(at, at) || n.isInUntoldSplit(at, past) {
 			failing = 0
 		}
 		if failing == repairShows {

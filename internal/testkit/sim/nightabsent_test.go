@@ -1,0 +1,98 @@
+package sim_test
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, a host is away with what it knows when the operator asks.
+
+// The first host is away for a minute, and the second one serves. That one is lost with its journal before the first is back.
+func TestOnlyLostHostKnowsThatItServed(t *testing.T) {
+	for _, size := range []layout{pair, pairAndThird} {
+		for _, absence := range []trouble{daemonStop, powerLoss} {
+			t.Run(fmt.Sprint(size, absence), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					n := newNight(t, plainSetup, size, true, 1)
+					defer n.Stop()
+					time.Sleep(time.Minute)
+					first := n.inject(absence, n.Hosts[0])
+					time.Sleep(time.Minute)
+					n.inject(absence, n.Hosts[1])
+					time.Sleep(20 * time.Second)
+					if size == pairAndThird {
+						n.wantHistory("!no outage")
+					}
+					n.repair(first)
+					n.watch(20 * time.Second)
+					n.wantHistory("was down for up to", "whether server-02 served")
+					if size == pair {
+						n.wantHistory("for an answer of another host after its start")
+					}
+				})
+			})
+		}
+	}
+}
+
+// The journal of a host without the service takes nothing from an outage.
+func TestBystanderStopsAfterOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pairAndThird, false, 1)
+		defer n.Stop()
+		second, first := n.inject(daemonStop, n.Hosts[1]), n.inject(daemonStop, n.Hosts[0])
+		time.Sleep(time.Minute)
+		n.repair(first)
+		n.repair(second)
+		time.Sleep(20 * time.Second)
+		n.inject(daemonStop, n.Hosts[2])
+		time.Sleep(time.Second)
+		n.wantHistory("was down for 6", "!whether server-03")
+	})
+}
+
+// The two hosts without the service are cut off, and one of them is asked.
+func TestOnlyBystandersAreCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pairInRooms, false, 1)
+		defer n.Stop()
+		isBystander := func(a netip.Addr) bool { return a == n.Hosts[2].Addr || a == n.Hosts[3].Addr }
+		n.Net.Cut(func(from, to netip.Addr) bool { return isBystander(from) != isBystander(to) })
+		time.Sleep(time.Minute)
+		wantWords(t, historyOn(t, n.Hosts[2], sim.Service, n.begin).Text(), "perhaps an outage", "!is down")
+	})
+}
+
+// Only a takeover shows whether the data of a drained replica are enough.
+func TestUndrainPromisesNoData(t *testing.T) {
+	tellNight(t, databaseSetup, func(n *night, active *sim.Host) {
+		n.inject(hostDrain, n.Hosts[1])
+		n.inject(hostDrain, n.Hosts[2])
+		n.inject(powerLoss, active)
+		time.Sleep(20 * time.Second)
+		advice := n.Hosts[1].Core().Assess(n.t.Context()).Verdict().Explanation()
+		wantWords(n.t, strings.Join(advice, "\n"), "wait for the data of a failed host, it can end the outage")
+	})
+}
+
+// A host is moved free, and then shut down with the journal that has the command.
+func TestShutdownAfterMove(t *testing.T) {
+	for _, setup := range nightSetups {
+		t.Run(setup.name, func(t *testing.T) {
+			tellNight(t, setup, func(n *night, active *sim.Host) {
+				n.order(active, control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
+				n.watch(5 * time.Second)
+				n.inject(daemonStop, active)
+				n.watch(5 * time.Second)
+				n.wantHistory("moved it from server-01 to server-02", "!Cause: the daemon on server-01 was stopped")
+			})
+		})
+	}
+}

@@ -1,0 +1,86 @@
+package sim_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/testkit/sim"
+)
+
+// These stories have cuts of which the journals may not tell on which side the client is.
+
+// One of two hosts is cut off, and the standby takes over. Only a third host can tell which, and needs about 15 s for that.
+func TestCutInPair(t *testing.T) {
+	for name, c := range map[string]struct {
+		layout
+		cutOff int
+		lasts  time.Duration
+		want   string
+	}{
+		"the standby":                     {pair, 1, 25 * time.Second, "perhaps an outage"},
+		"the active host":                 {pair, 0, 25 * time.Second, "cut off from server-01 failed for 3"},
+		"the standby, shortly":            {pairAndThird, 1, 11 * time.Second, "!was down"},
+		"the standby beside a third host": {pairAndThird, 1, 25 * time.Second, "no outage"},
+		"the active one beside a third":   {pairAndThird, 0, 25 * time.Second, "1 outage"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNight(t, plainSetup, c.layout, true, 1)
+				defer n.Stop()
+				cut := n.inject(switchFault, n.Hosts[c.cutOff])
+				n.watch(c.lasts)
+				n.repair(cut)
+				n.watch(20 * time.Second)
+				n.wantHistory(c.want)
+			})
+		})
+	}
+}
+
+// Two rooms with two hosts each lose each other, and both have witnesses. No journal says where the client is.
+func TestSplitInHalves(t *testing.T) {
+	for _, setup := range []nightSetup{plainSetup, exclusiveSetup} {
+		for room := range 2 {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNight(t, setup, quartet, true, 1)
+				defer n.Stop()
+				cut := n.inject(uplinkLoss, n.Hosts[room])
+				n.watch(25 * time.Second)
+				n.repair(cut)
+				n.watch(20 * time.Second)
+				n.wantHistory("perhaps an outage", "!was down")
+			})
+		}
+	}
+}
+
+// A third host that is stopped is no witness.
+func TestCutBesideStoppedHost(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
+		n.inject(daemonStop, n.Hosts[2])
+		n.watch(5 * time.Second)
+		cut := n.inject(switchFault, n.Hosts[1])
+		n.watch(25 * time.Second)
+		n.repair(cut)
+		n.watch(10 * time.Second)
+		n.wantHistory("!was down")
+	})
+}
+
+// The standby cannot take over during a cut. Once the active host is off, it does not matter where the clients are.
+func TestPowerLossDuringDisputedCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, hooksSetup, pair, false, 1)
+		defer n.Stop()
+		n.inject(hookFailure, n.Hosts[1])
+		cut := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(15 * time.Second)
+		off := n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(time.Minute)
+		n.repair(cut)
+		n.repair(off)
+		time.Sleep(20 * time.Second)
+		n.wantHistory("1 outage", "lost power")
+	})
+}
