@@ -157,7 +157,10 @@ func (s *step) takeOver() {
 		s.haltReplication()
 	case s.othersHaveBetterData(own):
 		const advice = "another host has to take over, by itself or with mrkmctl promote %s there, because %s"
-		s.abortTakeover(fmt.Errorf(advice, s.cfg.Alias, own.Why))
+		if len(s.missingReports()) == 0 {
+			s.Wait.Missing = nil
+		}
+		s.deferToNewestHost(fmt.Errorf(advice, s.cfg.Alias, own.Why))
 	case len(s.missingReports()) > 0 && !s.Orders.AcceptLoss && !s.isLastResort():
 		s.awaitMissingReports(own)
 	case s.awaitsLivingHost(): // it may have transactions that no other host has
