@@ -196,6 +196,8 @@ func postgresError(err error) error {
 			return serverFull(err)
 		case "57P03": // cannot_connect_now
 			return notReady(err)
+		case "3D000": // invalid_catalog_name. Only the detail tells a missing directory from a dropped database
+			return errors.New(shorten(strings.TrimSuffix(e.Error()+": "+e.Detail, ": ")))
 		}
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -20,10 +19,10 @@ func (t *timeline) mentionChange(in *Incident, r *record) *Event {
 	return t.mentionReload(in, r.reason(), func(key string) bool { return isKeyOf(key, r.subject) })
 }
 
-// mentionTestedChange does the same for an outage that only a client check explains. A listener that has left its address may have served the tests.
+// mentionTestedChange does the same for an outage that only a client check explains. Any listener may have served the tests.
 func (s *story) mentionTestedChange(in *Incident, first Reason) {
 	concerns := func(key string) bool {
-		return isKeyOf(key, availability.OfService(s.alias)) || isBelow(key, "proxy") && strings.HasSuffix(key, ".listen")
+		return isKeyOf(key, availability.OfService(s.alias)) || isBelow(key, "proxy")
 	}
 	if slices.Contains(problem.OfClientChecks, problem.Code(first.problem)) {
 		s.mentionReload(in, first, concerns)

@@ -147,6 +147,12 @@ func (n *night) judgeStatus() {
 		if c.Code == problem.TakeoverFailed.Code || c.Code == problem.UnitDown.Code { // these tell of the last attempt
 			since = n.begin
 		}
+		hasJustStarted := func(f *nightFault) bool {
+			return nameOf(f.host) == c.Host && now.Sub(f.to) < inexact && f.trouble == daemonStop
+		}
+		if strings.Contains(c.Cause, "is dead") && slices.ContainsFunc(n.faults, hasJustStarted) {
+			continue // see "dead" in docs/limits.md
+		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
 			n.wrong("this cause is invented: %s", c.Cause)
 		}
