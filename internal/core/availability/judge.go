@@ -260,6 +260,9 @@ func (j judge) vacant(s roster.Service) Standing {
 	if j.Outside || j.isBlind(s) {
 		standing.State = Unknown
 	}
+	for _, c := range s.Select(roster.Candidate.HasDuty) { // it hears of no standby, so it keeps the service
+		standing.Causes = slices.Concat(standing.Causes, j.deaf[c.Address])
+	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
 		if j.Occupied[s.Name] && c.Healthy && s.IsLastActive(c) { // perhaps only its gossip or its daemon has failed
 			standing.OutOfTouch = true

@@ -1,6 +1,8 @@
 package sim_test
 
 import (
+	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,5 +84,18 @@ func TestPowerLossDuringDisputedCut(t *testing.T) {
 		n.repair(off)
 		time.Sleep(20 * time.Second)
 		n.wantHistory("1 outage", "lost power")
+	})
+}
+
+// A firewall drops all that comes to the active host, and its own check, too. Others can learn only the first.
+func TestDeafHostFailsItsCheck(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		n.Net.Block(func(from, to netip.Addr) bool { return to == active.Addr })
+		time.Sleep(5 * time.Second)
+		active.Break()
+		time.Sleep(20 * time.Second)
+		n.wantHeadline(n.Hosts[1], "DOWN")
+		causes := n.Hosts[1].Core().Assess(n.t.Context()).Verdict().Explanation()
+		wantWords(n.t, strings.Join(causes, "\n"), "to server-01 do not arrive")
 	})
 }
