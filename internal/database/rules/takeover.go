@@ -157,9 +157,7 @@ func (s *step) takeOver() {
 		s.haltReplication()
 	case s.othersHaveBetterData(own):
 		const advice = "another host has to take over, by itself or with mrkmctl promote %s there, because %s"
-		if len(s.missingReports()) == 0 {
-			s.Wait.Missing = nil
-		}
+		// Wait.Missing stays: if that host keeps failing, accept-loss lets this one fetch its data.
 		s.deferToNewestHost(fmt.Errorf(advice, s.cfg.Alias, own.Why))
 	case len(s.missingReports()) > 0 && !s.Orders.AcceptLoss && !s.isLastResort():
 		s.awaitMissingReports(own)
