@@ -19,13 +19,15 @@ func (t *timeline) mentionChange(in *Incident, r *record) *Event {
 	return t.mentionReload(in, r.reason(), func(key string) bool { return isKeyOf(key, r.subject) })
 }
 
-// mentionTestedChange does the same for an outage that only a client check explains. Any listener may have served the tests.
+// mentionTestedChange does the same for an outage that only a client check or a missing link explains. Any listener may have served the tests.
 func (s *story) mentionTestedChange(in *Incident, first Reason) {
 	concerns := func(key string) bool {
 		return isKeyOf(key, availability.OfService(s.alias)) || isBelow(key, "proxy")
 	}
 	if slices.Contains(problem.OfClientChecks, problem.Code(first.problem)) {
 		s.mentionReload(in, first, concerns)
+	} else if first.Code == LinkDown { // the key can name another interface
+		s.mentionReload(in, first, func(key string) bool { return isBelow(key, "alias."+s.alias+".vip") })
 	}
 }
 

@@ -17,7 +17,8 @@ import (
 // deafRecords returns those times as degraded. Two hosts have to agree, or the only other one that ran.
 func (s *story) deafRecords() (all []*record) {
 	isDeaf := func(e *Event) bool { return e.Entry.Cause.Code == string(problem.Deaf.Code) }
-	reports := troublesOf(selected(s.events, isDeaf))
+	couldSend := func(p *trouble) bool { return s.cuts(p.hosts[0], span{p.from, p.from}) == nil }
+	reports := selected(troublesOf(selected(s.events, isDeaf)), couldSend)
 	for _, t := range s.tenures {
 		about := selected(reports, func(p *trouble) bool { return slices.Contains(p.Peers, t.node) && p.touches(t.span) })
 		slices.SortStableFunc(about, func(a, b *trouble) int { return a.from.Compare(b.from) })

@@ -99,3 +99,18 @@ func TestDeafHostFailsItsCheck(t *testing.T) {
 		wantWords(n.t, strings.Join(causes, "\n"), "to server-01 do not arrive")
 	})
 }
+
+// Two standbys cannot send. Both find that their packets do not arrive at the active host, which has no fault.
+func TestMuteWitnessesAccuseNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, exclusiveSetup, quartet, false, 1)
+		defer n.Stop()
+		heal := n.Net.Block(func(from, to netip.Addr) bool {
+			return from != to && (from == n.Hosts[2].Addr || from == n.Hosts[3].Addr)
+		})
+		time.Sleep(30 * time.Second)
+		heal()
+		time.Sleep(20 * time.Second)
+		n.wantHistory("!degraded", "!was down")
+	})
+}
