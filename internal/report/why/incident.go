@@ -178,7 +178,7 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = s.mayBeShorter(o)
 	if hosts := s.unrecordedHosts(o); hosts != nil {
-		in.Again = append(in.Again, "No journal says whether "+brief(s.names(hosts))+" served for a part of this time. If so, the uptime was higher")
+		in.Again = append(in.Again, "No journal says whether "+brief(s.names(hosts))+" served for a part of this time. In that case, the uptime was higher")
 	}
 	if when, found := s.isolationAfter(o); found {
 		in.Again = append(in.Again, s.isolationText(o, when))

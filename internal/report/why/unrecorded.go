@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// This file has the times in which no host of a service ran that has sent its journal. Nobody else records who is active.
+// This file covers outages during which the only running hosts of a service were those whose journals are missing.
 
 // unrecordedHosts returns the hosts without a journal that may have served during an outage, after the last host
 // with a journal went away. That makes its length an upper bound, and no shorter: they can have been frozen, or without a quorum.
