@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +107,33 @@ func TestHostDefersOnlyIfItCanNeverFetch(t *testing.T) {
 				t.Errorf("effects %+v", effects)
 			}
 		})
+	}
+}
+
+// In an idle database, all hosts have the same position.
+func TestUnprovenHostDefersToEqualHosts(t *testing.T) {
+	for _, c := range []struct {
+		first, second uint64 // the offsets of the other hosts; this one has 100
+		want          []netip.Addr
+	}{
+		{100, 100, []netip.Addr{addrOf(1), addrOf(2)}},
+		{120, 120, []netip.Addr{addrOf(1), addrOf(2)}},
+		{100, 120, []netip.Addr{addrOf(2)}},
+		{90, 90, nil},
+	} {
+		n := taking(t, three)
+		n.Server.LostTransactions = true
+		n.step(reportFrom(1, reportOf(3, c.first)))
+		_, effects := Step(Config{Self: addrOf(0), Synchronous: 1}, n.State, n.now, n.at, reportFrom(2, reportOf(3, c.second)))
+		var told []netip.Addr
+		for _, e := range effects {
+			if request, _ := e.(HaltAndReport); request.Defers {
+				told = append(told, request.Host)
+			}
+		}
+		if !slices.Equal(told, c.want) {
+			t.Errorf("%+v: told %v", c, told)
+		}
 	}
 }
 

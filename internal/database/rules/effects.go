@@ -22,7 +22,7 @@ type (
 		Token    uint64
 		SystemID string
 		Lineage  Lineage
-		// Defers reports that the takeover has just ended, because that host has newer data.
+		// Defers reports that the takeover has just ended, because that host has better data.
 		Defers bool
 	}
 	// SendPosition responds to HaltRequested.

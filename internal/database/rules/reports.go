@@ -43,13 +43,21 @@ func (s *step) fetchFailed(err error) {
 	}
 }
 
-// deferToNewestHost ends a takeover that can never get the newer data of another host, and tells that
-// host. Only a higher position counts, so that two hosts never hand the turn back and forth.
+// deferToNewestHost ends a takeover that needs the data of another host and cannot use them. It tells each host that
+// has the newest ones: some may be drained. Only a higher position counts, or the same one with a proof that the local
+// data lack. So two hosts never hand the turn back and forth.
 func (s *step) deferToNewestHost(err error) {
-	if best, found := s.bestSource(s.reportsToUse()); found && best.Position.Compare(s.Data.HaltedAt.Position) > 0 {
-		request := s.haltRequest(best.Host)
-		request.Defers = true
-		s.emit(request)
+	reports, newest, isBehind := s.reportsToUse(), s.Data.HaltedAt.Position, false
+	if best, found := s.bestSource(reports); found && best.Position.Compare(s.Data.HaltedAt.Position) > 0 {
+		newest, isBehind = best.Position, true
+	}
+	for _, r := range reports {
+		hasBetterProof := s.hasIntactData(r.Host) && !s.hasIntactData(s.cfg.Self)
+		if r.Position.Compare(newest) == 0 && (isBehind || hasBetterProof) {
+			request := s.haltRequest(r.Host)
+			request.Defers = true
+			s.emit(request)
+		}
 	}
 	s.abortTakeover(err)
 }
