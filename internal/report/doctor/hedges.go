@@ -36,9 +36,13 @@ func (x *search) withHedges(s availability.Standing) availability.Standing {
 	return s
 }
 
-// hadHarmUntil reports whether any host has recorded an older harm that reaches a time. Perhaps no client was served in between.
+// hadHarmUntil reports whether any host has recorded or witnessed an older harm that reaches a time. Perhaps no client was served in between.
 func (r subjectRecord) hadHarmUntil(at time.Time) bool {
-	return slices.ContainsFunc(slices.Concat(r.ended, r.lasting), func(p hostPeriod) bool {
+	all := slices.Concat(r.ended, r.lasting)
+	for _, w := range r.witnessed {
+		all = append(all, hostPeriod{w.Period, w.BeganAt})
+	}
+	return slices.ContainsFunc(all, func(p hostPeriod) bool {
 		hasJustEnded := p.To.IsZero() || at.Sub(p.To) <= shortPause
 		return p.State.IsHarm() && at.Sub(p.From) > availability.HandOver && hasJustEnded
 	})

@@ -96,3 +96,17 @@ func TestShutdownAfterMove(t *testing.T) {
 		})
 	}
 }
+
+// Only the single tester knows that clients have failed before the power did.
+func TestDegradedPairLosesActiveHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pair, true, 1)
+		defer n.Stop()
+		n.inject(serviceFreeze, n.Hosts[1])
+		n.inject(portRefuses, n.Hosts[0])
+		n.watch(15 * time.Second)
+		n.inject(powerLoss, n.Hosts[0])
+		n.watch(25 * time.Second)
+		n.wantHeadline(n.Hosts[1], "is DOWN for", "!up to")
+	})
+}
