@@ -35,14 +35,15 @@ func (c *Core) followMembers(ctx context.Context) error {
 		}
 		view := c.cat.View()
 		for m := range view.DiffMembers(before) {
+			if _, known := view.Member(m.Owner); !known || m.New.Status == catalog.Removed {
+				c.losses.Delete(m.Owner)
+			}
 			// Do not record the loss of a node that was never alive here.
 			if event, ok := events[m.New.Status]; ok && (event == journal.Joined || event == journal.Removed || m.Old.Status == catalog.Alive) {
 				e := journal.Entry{Event: event, Peer: m.Owner}
 				if event == journal.Lost {
 					e.Unnoticed = c.gossip.Silence(m.Owner).Seconds()
 					c.losses.Store(m.Owner, time.Now())
-				} else if event == journal.Removed {
-					c.losses.Delete(m.Owner)
 				}
 				c.journal.Add(e)
 			}
