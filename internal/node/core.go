@@ -285,7 +285,7 @@ func (c *Core) allParts() []part {
 			return append(c.statics.Joined(c.View()), c.statics.Problems()...)
 		}},
 		{in: looks, run: c.health.Run, reload: always(func(next *config.Config) { c.health.Apply(next, state.Kept{}) }), problems: c.CheckProblems},
-		{in: decides, run: c.duties.Decide, reload: always(c.duties.Apply), problems: c.dutyProblems},
+		{in: decides, run: c.duties.Decide, reload: c.reloadDuties, problems: c.dutyProblems},
 		{in: serves, run: c.FollowHolds, reload: always(func(*config.Config) { c.excluded.Set() })},
 		{in: serves, run: c.duties.Run},
 		{in: serves, run: c.Peers.Run},

@@ -200,6 +200,10 @@ func (c *Core) reloadGossip(_, next *config.Config) (commit, undo func(), err er
 	return change, nil, err
 }
 
+func (c *Core) reloadDuties(_, next *config.Config) (commit, undo func(), err error) {
+	return func() { c.duties.Apply(next) }, nil, c.vips.CheckChange(next.Duties)
+}
+
 // acceptReloads lets Reload work from now on, or no longer.
 func (c *Core) acceptReloads(accept bool) {
 	c.changing.Lock()

@@ -45,7 +45,7 @@ var (
 	FileRefused = Define[Detail](Row{
 		Code: "file-refused", Kind: KindConfiguration, Severity: Warning,
 		Title: "{host} keeps its previous configuration", Reason: "{detail}",
-		Remedy: "Unless that asks for a restart, correct the file there, then run systemctl reload murakumo. With a mistake in it, the daemon does not start after a reboot.",
+		Remedy: "Unless that asks for a restart, correct the file there, then run systemctl reload murakumo. With a mistake in it, the daemon may not start after a reboot.",
 	})
 	RestartDue = Define[Keys](Row{
 		Code: "restart-due", Kind: KindConfiguration, Severity: Info,

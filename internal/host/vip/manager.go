@@ -209,7 +209,7 @@ func (m *Manager) Release(alias string) error {
 // release ends to hold the virtual IPs of an alias, except those to keep, and returns them.
 func (m *Manager) release(alias string, keep []config.VIP) (ips []netip.Addr) {
 	for _, h := range m.heldBy(alias) {
-		if !slices.ContainsFunc(keep, func(v config.VIP) bool { return v.String() == h.vip.String() }) {
+		if !isAmong(h.vip, keep) {
 			ips, m.claimed = append(ips, h.vip.Prefix.Addr()), nil
 			delete(m.held, h.vip.Prefix.Addr())
 		}

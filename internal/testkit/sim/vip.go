@@ -145,6 +145,9 @@ func (a *addresses) Has(netip.Addr) bool {
 // SwitchOffIPv6 makes the host report that it lacks that family. Its addresses work as before.
 func (h *Host) SwitchOffIPv6() { h.lacksIPv6.Store(true) }
 
+// CheckChange accepts all: a simulated host has an interface for each address.
+func (a *addresses) CheckChange([]config.Duty) error { return nil }
+
 // LackingFamily reports that IPv6 is switched off.
 func (a *addresses) LackingFamily([]config.VIP) string {
 	if a.host.lacksIPv6.Load() {
