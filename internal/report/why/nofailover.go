@@ -36,7 +36,7 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 		return true
 	}
 	absence, _ := s.absenceOf(o.next.node, o, s.middle(o))
-	return absence != "" || s.wasHeldDuring(o.next.node, o) || slices.ContainsFunc(delays, func(r Reason) bool {
+	return absence != "" || s.wasHeldDuring(o.next.node, o) || s.hasCutAt(o.next.node, s.middle(o)) || slices.ContainsFunc(delays, func(r Reason) bool {
 		return r.Code == waitOrder || r.Code == waitHealth || r.Code == Code(cause.WaitObstacle.Code)
 	})
 }

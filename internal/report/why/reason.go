@@ -57,6 +57,8 @@ type Reason struct {
 	mayPrecede, mayFollow bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
 	isSampled bool
+	// isUnwitnessed reports that only hosts which were cut off have noticed a silence.
+	isUnwitnessed bool
 }
 
 // Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.

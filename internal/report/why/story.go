@@ -157,7 +157,7 @@ func (t *tenure) ending() Reason {
 // silence returns what the silent host has recorded for the time from its last heartbeat to a
 // takeover. before is its tenure, or nil.
 func (s *story) silence(t, before *tenure) Reason {
-	node, silent := t.took.Entry.Cause.Node, span{t.took.began(), t.took.Time}
+	node, silent := t.took.Entry.Cause.Node, span{s.listensSince(t), t.took.Time}
 	if before == nil || before.seen {
 		return Reason{Code: Silence, Node: node}
 	}
@@ -208,6 +208,9 @@ func (s *story) addSilence(t *tenure) {
 	ofSilent := s.missesOf(before.node, at)
 	byThird := func(m *miss) bool { return m.by != t.node && m.by != before.node && !m.heard }
 	l := &lapse{span{s.silentSince(before.node, t), earliest(t.from, t.to)}, s.silence(t, before)}
+	if ended, found := before.ownEndIn(span{l.from, t.took.Time}); found && l.from.Equal(t.took.began()) && s.listensSince(t).After(l.from) {
+		l.from = ended
+	}
 	if l.why.Code == Unheard && !slices.ContainsFunc(ofSilent, byThird) && s.wasIsolatedAlone(t.took) {
 		return
 	}
@@ -282,7 +285,7 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		switch {
 		case e.Node == node:
 		case e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node == node && down.touches(span{e.began(), e.Time}):
-			if e.run.has(down.from) { // a daemon that started later may never have had a heartbeat
+			if e.run.has(down.from) && s.couldHear(path{e.Node, node}, e.began()) { // a daemon that started later may never have had a heartbeat
 				heard = latest(heard, e.began())
 			}
 		case e.is(journal.Waited) && e.lasted().touches(down):
@@ -313,7 +316,7 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 // missesThatDate returns the misses that tell when a daemon crashed. Hosts without the service get no heartbeats, nor may a daemon
 // that started later, and their estimate is seconds late. It counts only for a name, or if the journal has no signs of life.
 func (s *story) missesThatDate(node netip.Addr, r *run) []*miss {
-	all := s.missesOf(node, span{r.to, r.back})
+	all := selected(s.missesOf(node, span{r.to, r.back}), func(m *miss) bool { return s.couldHear(path{m.by, node}, m.from) })
 	byCandidates := selected(all, func(m *miss) bool { return s.involves(m.by) && !s.startedIn(m.by, span{r.to, m.from}) })
 	if byCandidates == nil && (s.dutiless || !r.signed) {
 		return all

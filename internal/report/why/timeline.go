@@ -111,6 +111,7 @@ type timeline struct {
 	silentTests      map[string][]*silentTest // by alias, those of one tester in order
 	isolated         map[netip.Addr][]*miss   // see isolations
 	linkReturns      map[netip.Addr][]*Event
+	ownCuts          map[netip.Addr][]span   // see ownCutsIn
 	provedDeaf       map[netip.Addr][]*Event // see [journal.Deaf]
 	// deaf has by host the times in which it alone heard nobody. See findDeaf.
 	deaf        map[netip.Addr][]span
@@ -129,6 +130,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 		standstills: map[netip.Addr][]standstill{}, changeovers: map[netip.Addr][]span{}, silentTests: map[string][]*silentTest{},
 		isolated: map[netip.Addr][]*miss{}, linkReturns: map[netip.Addr][]*Event{}, provedDeaf: map[netip.Addr][]*Event{},
 		silences: map[netip.Addr][]*miss{}, agreed: map[netip.Addr][]*miss{}, testedHarms: map[string][]*record{},
+		ownCuts: map[netip.Addr][]span{},
 	}
 	for i := range nodes {
 		t.nodes[nodes[i].Address] = &nodes[i]
@@ -138,6 +140,7 @@ func newTimeline(nodes []Node, now time.Time) *timeline {
 			events := t.readStates(t.read(n))
 			t.findMisses(events)
 			t.findSilentTests(events)
+			t.ownCuts[n.Address] = ownCutsIn(events)
 			t.linkReturns[n.Address] = selected(events, isLinkReturn)
 			for _, e := range events {
 				t.events[e.Entry.Alias] = append(t.events[e.Entry.Alias], e)

@@ -53,7 +53,15 @@ func (s *story) isUnwatchedBeside(t *tenure, o *outage) bool {
 
 // unseenParts returns those of an outage, each with the reason that began it.
 func (s *story) unseenParts(o *outage) (all []*lapse) {
+	first := o.reasons[0]
+	witnessed := s.unwitnessedUntil(first, o.span)
+	if first.isUnwitnessed = witnessed.After(o.from); first.isUnwitnessed {
+		all = append(all, &lapse{span{o.from, witnessed}, first})
+	}
 	for i, r := range o.reasons {
+		if first.isUnwitnessed && r.Time.Before(witnessed) {
+			continue
+		}
 		part := span{r.Time, o.to}
 		if i+1 < len(o.reasons) {
 			part.to = o.reasons[i+1].Time
@@ -281,6 +289,9 @@ func (s *story) unseenTexts(o *outage) (all []string) {
 }
 
 func (s *story) unseenText(why Reason, length time.Duration) string {
+	if why.isUnwitnessed {
+		return fmt.Sprintf("For %s of this time, %s may have served clients: only hosts that were cut off themselves have missed it", exactly(length), s.name(why.Node))
+	}
 	if s.isDisputed(why) {
 		return s.disputeText(why, length)
 	}

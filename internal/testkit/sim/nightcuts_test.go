@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -113,4 +114,28 @@ func TestMuteWitnessesAccuseNobody(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		n.wantHistory("!degraded", "!was down")
 	})
+}
+
+// The standby has had no cable for a while when the active host fails, so its last heartbeat of that host dates nothing.
+func TestStandbyIsCutOffFirst(t *testing.T) {
+	for _, size := range []layout{pair, pairAndThird} {
+		for _, absence := range []trouble{cableLoss, powerLoss, daemonStop} {
+			t.Run(fmt.Sprint(size, absence), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					n := newNight(t, plainSetup, size, true, 1)
+					defer n.Stop()
+					ofStandby := n.inject(cableLoss, n.Hosts[1])
+					time.Sleep(time.Minute)
+					ofActive := n.inject(absence, n.Hosts[0])
+					time.Sleep(25 * time.Second)
+					n.repair(ofStandby)
+					time.Sleep(20 * time.Second)
+					n.wantHistory("1 outage")
+					n.repair(ofActive)
+					n.watch(20 * time.Second)
+					n.wantHistory("1 outage", "server-02: the network link of eth0 is down.\n", "!may have served")
+				})
+			})
+		}
+	}
 }
