@@ -166,6 +166,11 @@ var (
 		Reason: "its data are older than its last copy, which went to another disk",
 		Remedy: "Repair a host with newer data. If there is none, delete {path}",
 	})
+	pidFileLost = problem.DefineFault[dataPath](problem.FaultRow{
+		Code: "postgres-pid-file-lost", Title: "the running server has lost its postmaster.pid",
+		Reason: "{path} was removed while the server ran, so the daemon ends it",
+		Remedy: "Find out what has done that, such as a job that cleans up",
+	})
 )
 
 // Why the server does not start.

@@ -3,6 +3,8 @@ package postgres
 import (
 	"cmp"
 	"context"
+	"errors"
+	"os"
 	"slices"
 	"sync"
 
@@ -120,6 +122,9 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 	}
 	seen.RepairIncomplete = po.data.IsIncomplete(repairing)
 	seen.SyncGroup.Acks = -1
+	if !running && po.runsWithoutPIDFile(ctx) {
+		seen.Unready = pidFileLost.With(dataPath{Path: po.data.pidFile()})
+	}
 	if c := po.poll.conn; c != nil && (!running || !c.reaches(p) || po.local.shouldMove(ctx, c)) {
 		po.poll.closeConn()
 	}
@@ -155,6 +160,17 @@ func (po *poller) observeServer(ctx context.Context) (seen pollResult, err error
 		err = nil
 	}
 	return seen, cmp.Or(unread, localLoginFault(err).AttachTo(err))
+}
+
+// runsWithoutPIDFile reports whether the server of the last poll is still at work. One that ends removes
+// that file itself, but only after its last session.
+func (po *poller) runsWithoutPIDFile(ctx context.Context) bool {
+	c := po.poll.conn
+	if c == nil || !po.data.Owns(c.server) {
+		return false
+	}
+	_, err := os.Lstat(po.data.pidFile())
+	return errors.Is(err, os.ErrNotExist) && c.is(ctx, "true")
 }
 
 // runningObserver asks a running server for its status during a poll, and passes what it learns on

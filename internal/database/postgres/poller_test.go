@@ -63,3 +63,19 @@ func TestSmartShutdown(t *testing.T) {
 		await(func(st database.Status) bool { return !st.Up })
 	}
 }
+
+// A server whose postmaster.pid is gone still serves clients for a while. The poll does not say that it has ended.
+func TestRemovedPIDFile(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.restart(t, 2)
+	if st, err := s.Poll(t.Context()); err != nil || !st.Up {
+		t.Fatalf("status %+v, error %v", st, err)
+	}
+	if err := s.data.Remove(s.data.pidFile()); err != nil {
+		t.Fatal(err)
+	}
+	if st, err := s.Poll(t.Context()); err != nil || st.Up || !pidFileLost.In(st.Unready) {
+		t.Errorf("status %+v, error %v", st, err)
+	}
+}
