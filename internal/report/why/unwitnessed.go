@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/report/journal"
 )
 
 // This file finds the silences that prove nothing, because the host that listened was cut off itself.
@@ -74,9 +75,13 @@ func (s *story) unwitnessedUntil(r Reason, silent span) time.Time {
 	return earliest(until, s.servedUntil(r, silent))
 }
 
-// servedUntil returns until when in a span the journal of a silent host does not rule out that it has served.
+// servedUntil returns until when in a span no journal rules out that a silent host has served.
 func (s *story) servedUntil(r Reason, silent span) time.Time {
 	if r.Code == Silence {
+		isGoodbye := func(e *Event) bool { return e.is(journal.Left) && e.Entry.Peer == r.Node }
+		if goodbyes := selected(during(s.events, silent), isGoodbye); goodbyes != nil {
+			return goodbyes[0].Time
+		}
 		return silent.to
 	}
 	if parts := s.disputedParts(r, silent); parts != nil && parts[0].from.Equal(silent.from) {
