@@ -3,6 +3,7 @@ package doctor
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -11,13 +12,13 @@ import (
 // This file finds what a verdict says after its causes, as "Also".
 
 // possibleCauses returns the findings that may be behind the causes of a state, which began at a time. One is a file that
-// is not in use on their hosts. The others count only if no cause says more than that tests fail, or that a host takes over.
+// is not in use on their hosts, another one a part that they need. The others count only if no cause says more than that tests fail, or that a host takes over.
 func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Finding) {
 	isExplained := slices.ContainsFunc(causes, func(c Finding) bool { return !isSymptom(c.Code) && c.Code != problem.TakingOver.Code })
 	for _, f := range a.listed {
 		mayBeBehind := func(cause Finding) bool {
 			switch sharesHost := slices.ContainsFunc(f.hosts, cause.IsOn); {
-			case f.Code == problem.FileRefused.Code:
+			case f.Code == problem.FileRefused.Code, f.isNeededBy(cause):
 				return sharesHost
 			case isExplained:
 				return false
@@ -27,11 +28,22 @@ func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Fin
 				return sharesHost && isSymptom(cause.Code) && a.isWarningBeside(f, cause)
 			}
 		}
-		if slices.ContainsFunc(causes, mayBeBehind) && len(all) < maxCauses {
+		told := Verdict{Causes: causes}
+		if slices.ContainsFunc(causes, mayBeBehind) && !told.Tells(f) && len(all) < maxCauses {
 			all = append(all, f)
 		}
 	}
 	return all
+}
+
+// isNeededBy reports whether a finding is about a part of a host without which a listener or a check can fail:
+// its network, or its DNS server.
+func (f Finding) isNeededBy(cause Finding) bool {
+	if cause.Kind == problem.KindListener {
+		return f.Code == problem.Alone.Code
+	}
+	failsAtDNS := strings.Contains(cause.Text, "dns_check") && (cause.Code == problem.CheckFails.Code || isSymptom(cause.Code))
+	return failsAtDNS && f.Code == problem.NoDNS.Code
 }
 
 // isWarningBeside reports whether a fault of a listener or a database has begun together with the failure of its client check.

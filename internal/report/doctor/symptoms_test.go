@@ -111,6 +111,20 @@ func TestRefusedFileBesideOutage(t *testing.T) {
 	}
 }
 
+// TestNeededPartBesideOutage: the news has a missing DNS server only beside a check that queries one.
+func TestNeededPartBesideOutage(t *testing.T) {
+	for detail, want := range map[string]bool{"dns_check": true, "http_get": false} {
+		s := newStory(t)
+		s.read("raise web-1 unreached alias=shop detail=" + detail)
+		s.read("raise web-1 no-dns detail=denied")
+		s.outcome()
+		v := Assess(s.Cluster).News(func(s availability.Subject) bool { return s == availability.OfService("shop") })
+		if text := strings.Join(v.Explanation(), "\n"); strings.Contains(text, "Also: web-1 serves no DNS") != want {
+			t.Errorf("%s: %s", detail, text)
+		}
+	}
+}
+
 // TestMoveAfterErrorAnswer: another host may have another release, but a replica has only other files.
 func TestMoveAfterErrorAnswer(t *testing.T) {
 	for alias, host := range map[string]string{"shop": "web-1", "db": "db-1"} {
