@@ -60,7 +60,7 @@ type Options struct {
 // Observer has other hosts test the services that this host serves.
 type Observer struct {
 	Options
-	applied wake.Signal
+	outdated wake.Signal // set when the next plan cannot wait
 
 	mu      sync.Mutex // guards what follows, and each watch
 	checks  map[string]clientCheck
@@ -70,7 +70,7 @@ type Observer struct {
 
 // NewObserver returns the observer of a host.
 func NewObserver(o Options) *Observer {
-	return &Observer{Options: o, applied: wake.New(), watches: map[string]*watch{}}
+	return &Observer{Options: o, outdated: wake.New(), watches: map[string]*watch{}}
 }
 
 // Apply takes the client checks of a configuration.
@@ -81,8 +81,11 @@ func (o *Observer) Apply(cfg *config.Config) {
 		o.planned = time.Now()
 	}
 	o.checks = checksOf(cfg)
-	o.applied.Set()
+	o.outdated.Set()
 }
+
+// NoteFailure takes that a health check has begun to fail here. Its service is tested at once: it counts as down until a test succeeds.
+func (o *Observer) NoteFailure() { o.outdated.Set() }
 
 // Problems returns what the testers have found. It ends at once when this host stops serving.
 func (o *Observer) Problems() (all []problem.Problem) {
@@ -164,7 +167,7 @@ func (o *Observer) expectation(s roster.Service) expectation {
 func (o *Observer) Run(ctx context.Context) error {
 	var polling polls
 	defer polling.running.Wait()
-	var tested time.Time
+	var tested, due time.Time
 	for {
 		now := time.Now()
 		plan, isUrgent := o.plan()
@@ -172,14 +175,21 @@ func (o *Observer) Run(ctx context.Context) error {
 		if begin {
 			tested = now
 		}
+		if begin || !now.Before(due) { // a round in between does not delay the next test
+			due = now.Add(pollInterval)
+		}
 		o.pollAll(ctx, &polling, plan, begin)
 		var next <-chan time.Time
 		if o.judge() {
-			next = time.After(time.Until(now.Add(pollInterval)))
+			next = time.After(time.Until(due))
+			select { // hundreds of checks can fail in a row
+			case <-time.After(time.Until(now.Add(promptReplies))):
+			case <-ctx.Done():
+			}
 		}
 		select {
 		case <-next:
-		case <-o.applied:
+		case <-o.outdated:
 		case <-ctx.Done():
 			return nil
 		}
@@ -205,6 +215,9 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 			w = newWatch(c, expected, recall(o.State, c), o.planned)
 			w.continueFrom(before[alias])
 			isUrgent = isUrgent || len(w.problems) > 0 || expected != working
+			if expected == failing { // the next round gets the results
+				o.outdated.Set()
+			}
 		}
 		o.watches[alias] = w
 		q := question{Series: w.series, Verdict: w.verdict(time.Now())}

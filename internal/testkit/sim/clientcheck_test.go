@@ -546,7 +546,7 @@ func TestWrongHealthCheck(t *testing.T) {
 			}
 			return ""
 		})
-		c.Within(recovered, "degraded with the first test", isDegraded)
+		c.Within(500*time.Millisecond, "degraded with the first test", isDegraded)
 		c.World.SetWays(nil)
 		time.AfterFunc(time.Second, func() { c.World.SetWays(served) }) // one lost test changes nothing
 		c.Holds(20*time.Second, "degraded", isDegraded)
