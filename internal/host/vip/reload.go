@@ -14,18 +14,30 @@ func (m *Manager) CheckChange(next []config.Duty) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, d := range next {
-		for _, h := range m.heldBy(d.Name) {
-			if broken, _ := view.problem(h.vip); broken != "" || h.at.link == 0 || isAmong(h.vip, d.VIPs) {
+		for _, h := range m.replacedBy(d) {
+			if broken, _ := view.problem(h.vip); broken != "" || h.at.link == 0 {
 				continue
 			}
 			for _, v := range d.VIPs {
-				if why, _ := view.problem(v); why != "" && !isAmong(v, m.given[d.Name]) {
+				isSpare := !sameFamily(v, h.vip) && view.isOfMissingFamily(v, d.VIPs)
+				if why, _ := view.problem(v); why != "" && !isSpare && !isAmong(v, m.given[h.alias]) {
 					return fmt.Errorf("the new vip of %s would replace %v, which works: %s", d.Name, h.vip, why)
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// replacedBy returns the held addresses that a duty no longer has as they are. It may have had another name.
+func (m *Manager) replacedBy(d config.Duty) []*holding {
+	all := m.heldBy(d.Name)
+	for _, v := range d.VIPs {
+		if h := m.held[v.Prefix.Addr()]; h != nil && h.alias != d.Name {
+			all = append(all, h)
+		}
+	}
+	return slices.DeleteFunc(all, func(h *holding) bool { return isAmong(h.vip, d.VIPs) })
 }
 
 // isAmong reports whether a list has a virtual IP with the same netmask, interface and label.

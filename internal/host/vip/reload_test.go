@@ -22,7 +22,7 @@ func TestCheckChange(t *testing.T) {
 		{"another address", "10.0.0.100/24", "10.0.0.101/24", ""},
 		{"no address", "10.0.0.100/24", "", ""},
 		{"the working one stays", "10.0.0.100/24", "10.0.0.100/24,10.9.0.100/24", ""},
-		{"a family that was missing before", "10.0.0.100/24,2001:db8::100/64", "10.0.0.101/24,2001:db8::100/64", ""},
+		{"a family that was missing before", "10.0.0.100/24,2001:db8::100/64", "10.0.0.101/24,2001:db8::101/64", ""},
 		{"nothing works", "10.0.0.100/24 eth6", "10.0.0.100/24 eth7", ""},
 		{"a standby", "", "10.0.0.100/24 eth7", ""},
 	} {
@@ -36,4 +36,17 @@ func TestCheckChange(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCheckChangeOfName(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *Manager, _ *machine, _ *logtest.Log) {
+		if err := m.Hold("web", []config.VIP{virtual("10.0.0.100/24")}); err != nil {
+			t.Fatal(err)
+		}
+		for text, isRefused := range map[string]bool{"10.0.0.100/24": false, "10.0.0.100/24 eth7": true} {
+			if err := m.CheckChange([]config.Duty{{Name: "shop", VIPs: []config.VIP{virtual(text)}}}); err != nil != isRefused {
+				t.Errorf("%s: %v", text, err)
+			}
+		}
+	})
 }
