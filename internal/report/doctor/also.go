@@ -18,8 +18,10 @@ func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Fin
 	for _, f := range a.listed {
 		mayBeBehind := func(cause Finding) bool {
 			switch sharesHost := slices.ContainsFunc(f.hosts, cause.IsOn); {
-			case f.Code == problem.FileRefused.Code, f.isNeededBy(cause):
+			case f.Code == problem.FileRefused.Code:
 				return sharesHost
+			case f.isNeededBy(cause): // one host stands for all with that cause
+				return f.Host == cause.Host
 			case isExplained:
 				return false
 			case f.Code == problem.CheckFails.Code: // on any host: that may be why the service has left it
@@ -42,7 +44,7 @@ func (f Finding) isNeededBy(cause Finding) bool {
 	if cause.Kind == problem.KindListener {
 		return f.Code == problem.Alone.Code
 	}
-	failsAtDNS := strings.Contains(cause.Text, "dns_check") && (cause.Code == problem.CheckFails.Code || isSymptom(cause.Code))
+	failsAtDNS := strings.Contains(cause.Arguments["detail"], "dns_check") && (cause.Code == problem.CheckFails.Code || isSymptom(cause.Code))
 	return failsAtDNS && f.Code == problem.NoDNS.Code
 }
 

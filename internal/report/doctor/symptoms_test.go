@@ -125,6 +125,18 @@ func TestNeededPartBesideOutage(t *testing.T) {
 	}
 }
 
+func TestIsolationBesideListener(t *testing.T) {
+	for host, want := range map[string]bool{"web-1": true, "web-2": false} {
+		s := newStory(t)
+		s.read("raise web-1 no-backend listener=front")
+		s.read("raise " + host + " alone")
+		s.outcome()
+		if text := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n"); strings.Contains(text, "is isolated") != want {
+			t.Errorf("%s: %s", host, text)
+		}
+	}
+}
+
 // TestMoveAfterErrorAnswer: another host may have another release, but a replica has only other files.
 func TestMoveAfterErrorAnswer(t *testing.T) {
 	for alias, host := range map[string]string{"shop": "web-1", "db": "db-1"} {
