@@ -110,7 +110,7 @@ func (s *story) outages() []*outage {
 			o.from, o.reasons = horizon, []Reason{{Code: Unknown, Time: horizon}}
 			o.atMost = false
 		}
-		o.unseen = s.unseenParts(o)
+		o.unseen = s.withUnwitnessed(o, s.unseenParts(o))
 		o.endIfServedAgain()
 		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], Reason.isFault)...)
 		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0

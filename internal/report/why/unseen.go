@@ -53,15 +53,7 @@ func (s *story) isUnwatchedBeside(t *tenure, o *outage) bool {
 
 // unseenParts returns those of an outage, each with the reason that began it.
 func (s *story) unseenParts(o *outage) (all []*lapse) {
-	first := o.reasons[0]
-	witnessed := s.unwitnessedUntil(first, o.span)
-	if first.isUnwitnessed = witnessed.After(o.from); first.isUnwitnessed {
-		all = append(all, &lapse{span{o.from, witnessed}, first})
-	}
 	for i, r := range o.reasons {
-		if first.isUnwitnessed && r.Time.Before(witnessed) {
-			continue
-		}
 		part := span{r.Time, o.to}
 		if i+1 < len(o.reasons) {
 			part.to = o.reasons[i+1].Time
@@ -281,7 +273,7 @@ func (s *story) unseenTexts(o *outage) (all []string) {
 	var sum time.Duration
 	for i, part := range o.unseen {
 		sum += part.length(s.now)
-		if i+1 == len(o.unseen) || !o.unseen[i+1].why.isLike(part.why) {
+		if i+1 == len(o.unseen) || part.why.isUnwitnessed || !o.unseen[i+1].why.isLike(part.why) {
 			all, sum = append(all, s.unseenText(part.why, sum)), 0
 		}
 	}
