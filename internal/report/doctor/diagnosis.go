@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -79,7 +80,11 @@ func (d Diagnosis) Text() string {
 		parts = []string{"Nothing is wrong.\n"}
 	}
 	if len(d.Needed) > 0 {
-		parts = append(parts, "Do not stop this host. Without it:\n  "+strings.Join(Sentences(d.Needed), "\n  ")+"\n")
+		heading := "Do not stop this host. Without it"
+		if slices.ContainsFunc(d.Findings, func(f Finding) bool { return f.Code == problem.Alone.Code || f.Code == problem.Deaf.Code }) {
+			heading += ", as far as it knows"
+		}
+		parts = append(parts, heading+":\n  "+strings.Join(Sentences(d.Needed), "\n  ")+"\n")
 	}
 	if len(d.Nodes) > 0 {
 		parts = append(parts, d.matrix())

@@ -97,7 +97,7 @@ func (t *timeline) isUnshared(m *miss) bool {
 func (s *story) witnessesNeeded(deaf netip.Addr, at time.Time) int {
 	others := 0
 	for host := range s.nodes {
-		mayHaveRun := s.ran(host, span{at, at}) || !s.isWhole(host, at)
+		mayHaveRun := s.ran(host, span{at, at}) || !s.isWhole(host, at) || s.goesMissingIn(host, span{at, at.Add(together)})
 		if host != deaf && mayHaveRun {
 			others++
 		}

@@ -111,7 +111,7 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 		}
 		isOutage := func(in *Incident) bool { return in.Out > 0 && in.has(e.Time) }
 		if s.hadClientsWhileFailing(e) && !slices.ContainsFunc(all, isOutage) {
-			s.addLateRemoval(near(e.Time, calm), e)
+			s.addLateRemoval(cmp.Or(near(e.Time, calm), near(e.Time.Add(time.Second), 0)), e)
 		}
 	}
 	sortIncidents(all)
@@ -233,7 +233,7 @@ func (s *story) addTroubles(in *Incident, o *outage, troubles []*trouble) {
 		p.told = true
 		// A host that is cut off misses the voters, and they give the lease to another one.
 		otherTookOver := o.next != nil && o.next.node != p.hosts[0] && !in.isStranded
-		ownView := p.Effect == problem.StopsLeases && len(p.hosts) == 1 && otherTookOver
+		ownView := p.Effect == problem.StopsLeases && len(p.hosts) == 1 && otherTookOver && !o.next.awaitedEndOf(p.span)
 		repeats := in.Reasons[0].Code == LinkDown && p.Effect == problem.Stops && slices.Contains(p.hosts, in.node)
 		switch same := slices.IndexFunc(in.Reasons, func(r Reason) bool { return r.Detail == p.text }); {
 		case ownView, repeats:

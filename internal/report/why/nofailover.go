@@ -73,14 +73,16 @@ func (s *story) addHindrances(in *Incident, o *outage) {
 func (s *story) hindrances(o *outage) (all []Reason) {
 	at := s.middle(o)
 	for _, c := range s.service.Candidates {
-		if o.isCausedBy(c.Address) || c.Reserved {
+		absence, since := s.absenceOf(c.Address, o, at)
+		failedOnlyLater := absence != "" && since.Before(o.from) && !o.until(at).isCausedBy(c.Address)
+		if o.isCausedBy(c.Address) && !failedOnlyLater || c.Reserved {
 			continue
 		}
 		add := func(code Code, when span, detail string) {
 			when = when.within(o.span)
 			all = append(all, Reason{Code: code, Time: when.from, Node: c.Address, Seconds: when.length(s.now).Seconds(), Detail: detail})
 		}
-		if absence, since := s.absenceOf(c.Address, o, at); absence != "" {
+		if absence != "" {
 			all = append(all, Reason{Code: absence, Time: latest(since, o.from), Node: c.Address})
 			continue
 		}
@@ -94,6 +96,11 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 		}
 	}
 	return all
+}
+
+// until returns the part of an outage before a time.
+func (o *outage) until(at time.Time) *outage {
+	return &outage{span: span{o.from, at}, reasons: selected(o.reasons, func(r Reason) bool { return !r.Time.After(at) })}
 }
 
 func (o *outage) isCausedBy(host netip.Addr) bool {

@@ -113,7 +113,7 @@ func (s *story) outages() []*outage {
 		o.unseen = s.withUnwitnessed(o, s.unseenParts(o))
 		o.endIfServedAgain()
 		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], Reason.isFault)...)
-		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0
+		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o)
 	}
 	if o := last(all, (*outage).lasts); o != nil {
 		s.bringUpToDate(o)

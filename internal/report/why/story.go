@@ -110,6 +110,11 @@ func (s *story) follows(t *tenure) *tenure {
 
 func (t *tenure) followsSilence() bool { return t.took != nil && t.took.Entry.Cause.Is(cause.Silent) }
 
+// awaitedEndOf reports whether a host that heard the former one did not take over until a trouble was over.
+func (t *tenure) awaitedEndOf(trouble span) bool {
+	return t.took != nil && !t.followsSilence() && t.took.Time.Sub(trouble.from) > unnoticed && trouble.to.Sub(t.took.Time) < cutShows
+}
+
 // whyTaken returns why a host took over.
 func (s *story) whyTaken(t *tenure) Reason {
 	if t.took == nil {

@@ -175,12 +175,12 @@ func (s *story) hadClientsWhileFailing(e *Event) bool {
 	return drain == nil && !wasSpare && s.servedAt(e.Node, e.began())
 }
 
-// addLateRemoval notes in an incident without an outage that such a host left DNS only when its check had failed often enough.
+// addLateRemoval notes that such a host left DNS only when its check had failed often enough. An outage gets that if it follows.
 func (s *story) addLateRemoval(in *Incident, e *Event) {
-	if in == nil || in.Out > 0 {
+	if in == nil || in.Out > 0 && e.Time.After(in.from) {
 		return
 	}
-	in.Unsure = true
+	in.Unsure = in.Unsure || in.Out == 0
 	if len(in.Again) < maxReasons {
 		in.Again = append(in.Again, fmt.Sprintf("DNS had the address of %s for %s after its last good check. Clients that were led there may not have been served",
 			e.Name, exactly(e.Time.Sub(e.began()))))

@@ -139,3 +139,25 @@ func TestStandbyIsCutOffFirst(t *testing.T) {
 		}
 	}
 }
+
+// The operator asks on a standby that is cut off, or that can only receive. No client has noticed anything.
+func TestHistoryOnCutOffStandby(t *testing.T) {
+	for _, size := range []layout{pairAndThird, quartet} {
+		for _, mute := range []time.Duration{0, 15 * time.Second} {
+			t.Run(fmt.Sprint(size, mute), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					n := newNight(t, plainSetup, size, true, 1)
+					defer n.Stop()
+					standby := n.Hosts[1]
+					n.Net.Cut(func(from, to netip.Addr) bool { return from == standby.Addr && to != from })
+					time.Sleep(mute) // until the others forget its MAC address
+					n.inject(switchFault, standby)
+					for _, wait := range []time.Duration{8 * time.Second, 2 * time.Minute} {
+						time.Sleep(wait)
+						wantWords(t, historyOn(t, standby, sim.Service, n.begin).Text(), "perhaps an outage", "!was down for", "!degraded")
+					}
+				})
+			})
+		}
+	}
+}

@@ -1,0 +1,49 @@
+package why
+
+import (
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/core/problem"
+	"murakumo/internal/report/journal"
+)
+
+// This file covers a history on a host that has lost all others at once. They can be off, or serve clients without it.
+
+// isOnlyOwnView reports whether an outage is only the time from that loss to the prompt takeover of such a host.
+func (s *story) isOnlyOwnView(o *outage) bool {
+	isTakeover := len(o.reasons) == 1 && o.reasons[0].Code == Silence && o.next != nil && o.next.followsSilence()
+	if !isTakeover || len(s.runs) != 1 || o.next.took.Time.Sub(o.from) > calm {
+		return false
+	}
+	lostThird := false
+	for host, n := range s.nodes {
+		switch {
+		case host == o.next.node, host == o.reasons[0].Node:
+		case s.isLostWith(o, host):
+			lostThird = true
+		case n.Missing != Gone && n.Missing != Removed && s.silenceAt(path{o.next.node, host}, o.from) == nil:
+			return false // it may still have been heard
+		}
+	}
+	return lostThird
+}
+
+// isLostWith reports whether the contact with a host has ended around the beginning of an outage, at least in one direction.
+func (s *story) isLostWith(o *outage, host netip.Addr) bool {
+	showsLoss := func(e *Event) bool {
+		if e.is(journal.Lost) {
+			return e.Entry.Peer == host && e.began().Sub(o.from).Abs() <= calm
+		}
+		return e.is(journal.Trouble) && e.Entry.Cause.Code == string(problem.Deaf.Code) && slices.Contains(e.Entry.Peers, host)
+	}
+	sendsNoHeartbeats := o.next.took.Entry.Isolated || !s.involves(host)
+	awaitsGossip := s.nodes[host].Missing == NoResponse && sendsNoHeartbeats && s.now.Sub(o.from) < together
+	return awaitsGossip || slices.ContainsFunc(during(s.timeline.events[""], span{o.from, o.from}.widened(together)), showsLoss)
+}
+
+// goesMissingIn reports whether a host without a journal is found dead in a span, or has not been yet.
+func (t *timeline) goesMissingIn(host netip.Addr, when span) bool {
+	isLoss := func(e *Event) bool { return e.is(journal.Lost) && e.Entry.Peer == host }
+	return t.runs[host] == nil && (t.nodes[host].Missing == NoResponse || slices.ContainsFunc(during(t.events[""], when), isLoss))
+}
