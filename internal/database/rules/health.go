@@ -84,7 +84,7 @@ func (s State) downError() error {
 		return errors.New("the server loads a copy of the data")
 	case s.Server.Volatile && s.Server.Unready.Any():
 		return s.Server.Unready.Err()
-	case s.Wait.showsServerError():
+	case s.Wait.showsServerError() && (s.Wait.Why != s.Wait.whileUp || s.Wait.Why == s.Wait.haltError):
 		return s.Wait.Err()
 	case s.Polls.Failures > 0:
 		return s.pollError()

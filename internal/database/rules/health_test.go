@@ -151,3 +151,16 @@ func TestHealthDuringTask(t *testing.T) {
 		t.Errorf("during a copy: got %v", err)
 	}
 }
+
+// A replica could not follow its primary, and ran on. That error is not why its server ends later.
+func TestEarlierErrorExplainsNoEnd(t *testing.T) {
+	n := newNode(t)
+	status := n.Server
+	n.Wait.Why, n.Wait.ServerFailed = "the primary accepts no connection", true
+	n.step(Polled{status})
+	status.Up, status.Presence = false, database.Absent
+	n.step(Polled{status})
+	if err := n.Health(); err == nil || err.Error() != "the server does not run" {
+		t.Errorf("got %v", err)
+	}
+}

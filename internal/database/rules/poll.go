@@ -85,6 +85,7 @@ func (s *step) applyStatus(status database.Status) {
 	if status.Up {
 		s.Data.History = status.History
 		s.Process.PrimaryFault = ""
+		s.Wait.whileUp = s.Wait.Why
 		status.Presence = database.PresenceUnknown // a step can assume that it is down, which proves nothing
 	}
 	dataAreBack := before.Empty && !status.Empty // such as when a disk is mounted again

@@ -66,6 +66,8 @@ type Wait struct {
 	ServerFailed bool
 	// haltError is the error of the latest halt that has failed. One that succeeds disproves it.
 	haltError string
+	// whileUp is Why at the latest poll that found the server up. It does not explain the end of that server.
+	whileUp string
 	// Missing are the hosts whose reports the latest takeover lacked. One of them is enough to go on.
 	Missing []netip.Addr
 	// Unheard: see [dbreport.Summary]. It counts only while hosts are missing.
