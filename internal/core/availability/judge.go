@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -286,7 +287,11 @@ func (j judge) isBlind(s roster.Service) bool {
 	if len(own) == 0 {
 		return false
 	}
-	hasOthers := slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return !c.Own && !c.IsGone() })
+	lacksOnlyLink := own[0].HasDuty() && !j.failing[check{s.Name, own[0].Address}]
+	hasOthers := slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool {
+		mayHaveStarted := c.Status == catalog.Left && lacksOnlyLink
+		return !c.Own && (!c.IsGone() || mayHaveStarted)
+	})
 	return slices.ContainsFunc(j.blinding[own[0].Address], func(p problem.Problem) bool {
 		if p.Code == problem.KeyLacking.Code {
 			return p.Alias == s.Name

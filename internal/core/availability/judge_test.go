@@ -141,3 +141,18 @@ func TestUptime(t *testing.T) {
 		t.Errorf("a second in three years: %v %%", *u.Percent)
 	}
 }
+
+// A host without its link does not notice that a stopped one is back. If its own check fails, that link can be a cable between the two.
+func TestStoppedHostMayHaveStarted(t *testing.T) {
+	own := roster.Host{Address: netip.MustParseAddr("10.0.0.1"), Own: true, Status: catalog.Alive}
+	stopped := roster.Host{Address: netip.MustParseAddr("10.0.0.2"), Status: catalog.Left}
+	unplugged := problem.LinkDown.With(problem.Link{}).At(own.Address)
+	unplugged.Clients = problem.SomeClients
+	failing := problem.CheckFails.With(problem.AliasDetail{Alias: "web"}).At(own.Address)
+	web := roster.Service{Name: "web", Candidates: []roster.Candidate{{Host: own, Role: roster.Active}, {Host: stopped}}}
+	for want, problems := range map[State][]problem.Problem{Unknown: {unplugged}, Down: {unplugged, failing}} {
+		if got := Judge(Sight{Services: []roster.Service{web}, Problems: problems})[0].State; got != want {
+			t.Errorf("%v, want %v", got, want)
+		}
+	}
+}
