@@ -36,6 +36,8 @@ func TestPage(t *testing.T) {
 		"server-01 inactive server-02 active server-03 next", "web has been active on server-02 (10.0.0.12)", "web was down for ", "Cause: the health check on server-01 failed: ")
 	// The picture can begin before the first takeover, so server-01 need not be the first in a lane.
 	b.Await(t, lanes, "Clients: ", " server-01, from ", "; down ", "; server-02", "server-01: ", "; check fails", "server-02: not active", "; active")
+	b.Run(t, `document.querySelector('[data-range="1h"]').click()`)
+	b.Await(t, "document.querySelector('td.total b')?.title", "down for ")
 	b.Run(t, "document.querySelector('.outage h2 a').click()")
 	b.Shows(t, "server-01, web released the service: unhealthy, server-02 can take over", "server-02, web active", "Copy as text")
 
@@ -47,9 +49,8 @@ func TestPage(t *testing.T) {
 	b.Shows(t, "server-03 is isolated, so web has no standby", "the fault is on server-03: look at its network", "server-01 10.0.0.11 dead", "server-02 not known not known server-03 silent silent")
 	b.Run(t, "location.hash = 'web'")
 	b.Shows(t, "server-01 dead server-02 dead server-03 active", "If server-03 died now, no host could take over, as far as this host knows.")
-	// The outage still counts, although the host that failed sends no journal now.
-	b.Run(t, `document.querySelector('[data-range="1h"]').click()`)
-	b.Await(t, "document.querySelector('td.total b')?.title", "down for ")
+	// It cannot know whether the others serve on.
+	b.Shows(t, "no journal says whether a host served web")
 	one.startWeb(t)
 	l.heal(t)
 	b.Press(t, "2")

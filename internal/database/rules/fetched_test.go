@@ -54,7 +54,7 @@ func TestFetchHidesNoReplacement(t *testing.T) {
 	for name, breaks := range map[string]*database.Breaks{"replaced": {Loss: 5, Replaced: 5}, "an earlier release": nil} {
 		t.Run(name, func(t *testing.T) {
 			n, newest := fetchingForgotten(t, breaks)
-			n.expect("Outcome", n.done(TaskDone{Report: newest}))
+			n.expect("HaltAndReport Outcome", n.done(TaskDone{Report: newest})) // it defers to its source
 			if backup := reportOf(4, 900, forgottenForks[0]); !n.Data.Watermark.Lineage.excludes(backup.History) {
 				t.Error("another copy of the backup counts")
 			}

@@ -275,7 +275,7 @@ func (b tab) manyAreDown(t *testing.T) {
 	b.Await(t, rows+".filter(row => row.getBoundingClientRect().bottom <= innerHeight).length >= 5", "true")
 	b.Run(t, "document.querySelector('[data-filter=up]').click()")
 	b.Await(t, rows+".map(row => row.id).join() + '.'", "service-api-0,service-api-1,service-api-2,service-api-3.")
-	lacks(t, b.Shows(t), "shop-000")
+	lacks(t, b.Shows(t), "shop-002") // the latest outage names the first two, as soon as the history has come
 }
 
 func (b tab) databaseAndListeners(t *testing.T) {
