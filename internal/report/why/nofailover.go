@@ -29,7 +29,7 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 		return true
 	}
 	wantsFailover := slices.ContainsFunc(during(s.timeline.events[s.alias], o.span), (*Event).isFailure)
-	if o.reasons[0].Code == Unserved && !wantsFailover { // the host passed its check, so no other one was to take over
+	if o.reasons[0].Code == Unserved && !wantsFailover && !s.dutiless { // the host passed its check, so no other one was to take over
 		return false
 	}
 	if o.next == nil || o.next.node == o.reasons[0].Node || o.hasFailedCheckOn(o.next.node) || s.dutiless {

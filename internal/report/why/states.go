@@ -237,7 +237,7 @@ func (s *story) degradations() (all []*record) {
 			switch {
 			case o.widened(lookDelay).has(r.to):
 				rest.to = earliest(rest.to, o.from)
-			case r.event.Entry.Idle != nil && o.touches(rest): // its host has not seen that outage
+			case s.idleHosts(r) != nil && o.touches(rest): // its host has not seen that outage
 				add(span{rest.from, o.from})
 				rest.from = o.to
 			}
@@ -261,14 +261,14 @@ const lookDelay = time.Second
 
 // isAbout reports whether a record tells of the clients of a host. That is its own host, unless it has
 // idle hosts, or has got the packets that were meant for a peer.
-func (r *record) isAbout(host netip.Addr) bool {
+func (s *story) isAbout(r *record, host netip.Addr) bool {
 	e := r.event.Entry
-	return host == r.event.Node || e.Idle != nil || r.hasCause(problem.Misdirected.Code) && slices.Contains(e.Peers, host)
+	return host == r.event.Node || s.idleHosts(r) != nil || r.hasCause(problem.Misdirected.Code) && slices.Contains(e.Peers, host)
 }
 
 func (s *story) isDuringService(r *record) bool {
 	for _, t := range s.tenures {
-		if !r.isAbout(t.node) {
+		if !s.isAbout(r, t.node) {
 			continue
 		}
 		for _, by := range t.services(t.lapses) {
@@ -308,13 +308,22 @@ func (s *story) addHarms() {
 	}
 }
 
+// idleHosts returns the hosts of a name that served nobody during a record. One without its link calls
+// that degraded, for its local clients.
+func (s *story) idleHosts(r *record) []netip.Addr {
+	if s.dutiless && r.hasCause(problem.LinkDown.Code) {
+		return append(slices.Clip(r.event.Entry.Idle), r.event.Node)
+	}
+	return r.event.Entry.Idle
+}
+
 // addIdleHosts notes which hosts of a name served nobody. Each knows only its own faults, so an outage shows only in the sum.
 func (s *story) addIdleHosts() {
 	for _, r := range selected(s.serviceRecords(), (*record).isHarm) {
 		why := r.reason()
 		why.Code = Unserved
 		for _, t := range s.tenures {
-			if slices.Contains(r.event.Entry.Idle, t.node) && t.touches(r.span) {
+			if slices.Contains(s.idleHosts(r), t.node) && t.touches(r.span) {
 				t.lapses = append(t.lapses, &lapse{r.span, why})
 			}
 		}
