@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/clue"
 )
 
 // This file reads from the error log why the server has ended. Clients can write whole lines there,
@@ -54,5 +55,5 @@ func systemErrorIn(line string) string {
 	case diskFullNumber.MatchString(line):
 		return syscall.ENOSPC.Error()
 	}
-	return service.SystemError(line)
+	return clue.SystemError(line)
 }

@@ -5,6 +5,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/service"
+	"murakumo/internal/lib/clue"
 )
 
 // This file reads from the server log why the server has ended. See log.go for how far to trust it.
@@ -25,7 +26,7 @@ func parseEnding(log []byte) (found database.Ending) {
 		end := processEnd.FindStringSubmatch(text)
 		switch {
 		case severity == "PANIC":
-			return service.Crash(unusableFile(text), service.SystemError(text), "its log has a PANIC")
+			return service.Crash(unusableFile(text), clue.SystemError(text), "its log has a PANIC")
 		case severity == "FATAL" && postmasterExit(text) != "": // systemd may know why
 			return service.Crash()
 		case severity != "LOG":

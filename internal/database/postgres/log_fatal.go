@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"murakumo/internal/database/datadir"
-	"murakumo/internal/database/service"
+	"murakumo/internal/lib/clue"
 )
 
 // This file explains a failed start whose error log.go does not know. The log only chooses one of
@@ -110,7 +110,7 @@ func withoutArguments(message string, program []byte) string {
 	}
 	return argument.ReplaceAllStringFunc(best, func(placeholder string) string {
 		if placeholder == "%m" {
-			return cmp.Or(service.SystemError(message), "…")
+			return cmp.Or(clue.SystemError(message), "…")
 		}
 		return "…"
 	})

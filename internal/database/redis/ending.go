@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/service"
 	"murakumo/internal/host/systemd"
+	"murakumo/internal/lib/clue"
 )
 
 // This file reads from the log why the server has ended. A line only chooses among known words.
@@ -91,7 +92,7 @@ func parseEnding(log []byte) (found database.Ending) {
 		case signal != nil:
 			return service.Crash(service.Signal(signal[1]))
 		case givesUp.MatchString(text):
-			return service.Crash(service.SystemError(text), service.SystemError(previous), "it could not write its append-only file")
+			return service.Crash(clue.SystemError(text), clue.SystemError(previous), "it could not write its append-only file")
 		case strings.HasPrefix(text, "Out Of Memory allocating"):
 			return service.Crash("out of memory")
 		case strings.Contains(text, "is now ready to exit, bye bye"):

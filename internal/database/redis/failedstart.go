@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/service"
 	"murakumo/internal/host/systemd"
+	"murakumo/internal/lib/clue"
 	"murakumo/internal/lib/shell"
 )
 
@@ -71,8 +70,11 @@ func (w *startWatch) look(ctx context.Context, name string, s settings) {
 		if reason == "" {
 			ctx := context.WithoutCancel(ctx)
 			last := w.systemd.LastLine(ctx, unit) // this also gives the journal time to catch up
-			// Any other line can quote a password, so it only chooses among known words.
-			reason = cmp.Or(service.SystemError(last), configError(w.systemd.LastOutput(ctx, unit, outputLines)))
+			if clue.SystemError(last) != "" {
+				reason = strings.Join(clue.In(last), ", ")
+			} else {
+				reason = configError(w.systemd.LastOutput(ctx, unit, outputLines))
+			}
 		}
 		if reason != "" {
 			failure.Hint = fmt.Sprintf(" (%s)", reason)

@@ -51,6 +51,9 @@ func TestFailedStart(t *testing.T) {
 		look(systemd.Unit{State: systemd.Changing})
 		want("Redis ends with an error when it starts (permission denied)")
 		look(failed)
+		f.lines <- "can't open config file '/etc/redis/redis.conf': Permission denied"
+		want("Redis ends with an error when it starts (/etc/redis/redis.conf, permission denied)")
+		look(failed)
 		f.lines <- ">>> 'requirepass two words'"
 		want("Redis ends with an error when it starts")
 		f.output = "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nwrong\n"

@@ -78,22 +78,6 @@ func Crash(reasons ...string) database.Ending {
 	return database.Ending{Kind: database.Crashed, Reason: cmp.Or(reasons...)}
 }
 
-// systemErrors are the errors of the system because of which servers give up.
-var systemErrors = []syscall.Errno{
-	unix.ENOSPC, unix.EDQUOT, unix.EFBIG, unix.EROFS, unix.EIO, unix.ENOMEM, unix.EMFILE, unix.EACCES, unix.ENOENT,
-}
-
-// SystemError returns the error of the system that a line names, or "".
-func SystemError(line string) string {
-	line = strings.ToLower(line)
-	for _, err := range systemErrors {
-		if strings.Contains(line, err.Error()) {
-			return err.Error()
-		}
-	}
-	return ""
-}
-
 // Signal returns words for the number of a signal, or "" if no signal has that number.
 func Signal(number string) string {
 	n, _ := strconv.Atoi(number) // no signal has the number 0

@@ -29,7 +29,7 @@ var unitFiles = map[string]string{
 	"pre.service":          sleeps + "ExecStartPre=/bin/sh -c 'exit 3'",
 	"post.service":         sleeps + "ExecStartPost=/bin/false",
 	"exits.service":        oneshot + "ExecStart=/bin/sh -c 'exit 7'\nExecStop=/bin/false",
-	"talks.service":        oneshot + "ExecStart=/bin/sh -c 'echo starting; echo no disk; exit 1'",
+	"talks.service":        oneshot + "ExecStart=/bin/sh -c 'echo password hunter2 in /etc/talks.conf:3; echo no disk; exit 1'",
 	"quits.service":        "ExecStart=/bin/sh -c 'echo starting; echo port in use; sleep 0.2; exit 1'",
 	"unneeded.service":     sleeps + "[Unit]\nStopWhenUnneeded=yes",
 	"gate.service":         oneshot + "ExecStart=/bin/sleep infinity",
@@ -136,7 +136,7 @@ func TestRealSystemd(t *testing.T) {
 	})
 	t.Run("the last line of the log", func(t *testing.T) {
 		gives(t, needs.Poll(func() error { // a busy journal is not waited for
-			if err := c.Start(t.Context(), "talks"); fmt.Sprint(err) != "ExecStart exited with status 1; its last line in the journal: no disk" {
+			if err := c.Start(t.Context(), "talks"); fmt.Sprint(err) != "ExecStart exited with status 1; its last line in the journal: no disk (its last lines also name: /etc/talks.conf:3)" {
 				return fmt.Errorf("the start: %v", err)
 			}
 			return nil
@@ -148,7 +148,7 @@ func TestRealSystemd(t *testing.T) {
 		all, err := c.Show(t.Context(), "quits")
 		gives(t, err, "")
 		gives(t, needs.Poll(func() error {
-			if line := c.LastLine(t.Context(), all[0]); line != "port in use" {
+			if line := c.LastLineWithClues(t.Context(), all[0]); line != "port in use" {
 				return fmt.Errorf("the last line of %+v is %q", all[0], line)
 			}
 			return nil

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"murakumo/internal/lib/clue"
 )
 
 // This file reads the journal. Its disk can hang, and then journalctl does not end when it is killed.
@@ -65,6 +68,34 @@ func (Client) LastLine(ctx context.Context, unit Unit) string {
 	case <-ctx.Done():
 		return ""
 	}
+}
+
+// LastLineWithClues is [Client.LastLine], with the clues of an earlier line.
+func (c Client) LastLineWithClues(ctx context.Context, unit Unit) string {
+	line := c.LastLine(ctx, unit)
+	if line == "" {
+		return ""
+	}
+	return withClues(line, readJournal(ctx, "--reverse", clueLines, "_SYSTEMD_INVOCATION_ID="+unit.FailedRun))
+}
+
+// clueLines is how far back the cause of a failure is looked for.
+const clueLines = "--lines=5"
+
+// withClues adds to the last line of a log the clues of the nearest line that has new ones. Many programs end
+// with a summary, such as "test failed". latest has the end of that log, the last line first.
+func withClues(last string, latest []byte) string {
+	if clue.SystemError(last) != "" {
+		return last
+	}
+	known := clue.In(last)
+	isNew := func(c string) bool { return !slices.Contains(known, c) }
+	for line := range strings.Lines(string(latest)) {
+		if clues := clue.In(line); slices.ContainsFunc(clues, isNew) {
+			return last + " (its last lines also name: " + strings.Join(clues, ", ") + ")"
+		}
+	}
+	return last
 }
 
 // LastOutput returns the last lines of the main process in the FailedRun of a unit, as it has

@@ -39,3 +39,18 @@ func TestHangingJournal(t *testing.T) {
 		t.Errorf("LinesSince has waited for %q", got)
 	}
 }
+
+func TestLastLineWithClues(t *testing.T) {
+	for _, c := range []struct{ earlier, last, added string }{
+		{"hunter2 in /etc/a.conf:3", "/etc/a.conf is wrong", " (its last lines also name: /etc/a.conf:3)"},
+		{"hunter2: Permission denied", "giving up", " (its last lines also name: permission denied)"},
+		{"reading /etc/a.conf", "/etc/a.conf is wrong", ""},
+		{"reading /etc/a.conf", "Permission denied", ""},
+		{"hunter2", "giving up", ""},
+	} {
+		fakeJournal(t, "echo "+c.last+`; case "$*" in *lines=5*) echo `+c.earlier+"; esac")
+		if got := (Client{}).LastLineWithClues(t.Context(), Unit{FailedRun: "1"}); got != c.last+c.added {
+			t.Errorf("got %q, want %q", got, c.last+c.added)
+		}
+	}
+}

@@ -192,10 +192,15 @@ func ending(code, status string) string {
 // withLastLine adds to a reason the last line that the processes of a unit have logged since a time.
 // A busy journal can lack the very last ones, so the sentence names the journal.
 func withLastLine(ctx context.Context, reason, unit string, since time.Time) string {
-	if line := lastLineSince(ctx, since, "_SYSTEMD_UNIT="+unit); line != "" {
-		return reason + "; its last line in the journal: " + line
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout) // for both reads
+	defer cancel()
+	ofUnit := "_SYSTEMD_UNIT=" + unit
+	line := lastLineSince(ctx, since, ofUnit)
+	if line == "" {
+		return reason
 	}
-	return reason
+	latest := readJournalOrGiveUp(ctx, "--reverse", clueLines, sinceFlag(since), ofUnit)
+	return reason + "; its last line in the journal: " + withClues(line, latest)
 }
 
 // unitFailed is the MESSAGE_ID of systemd's line "Failed with result 'timeout'."

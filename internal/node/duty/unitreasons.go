@@ -27,7 +27,7 @@ func (u *units) readLastLine(ctx context.Context, unit systemd.Unit) {
 	u.lastLine.isAwaited = true
 	outage := u.lives.Death().Since
 	go func() {
-		text := u.Systemd.LastLine(ctx, unit)
+		text := u.Systemd.LastLineWithClues(ctx, unit)
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		u.lastLine.isAwaited = false

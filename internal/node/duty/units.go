@@ -27,7 +27,7 @@ type Systemd interface {
 	Stop(ctx context.Context, name string) error
 	OrderStop(ctx context.Context, name string) error
 	Awaited(ctx context.Context, name string) string
-	LastLine(ctx context.Context, unit systemd.Unit) string
+	LastLineWithClues(ctx context.Context, unit systemd.Unit) string
 }
 
 // units are those of one duty. A duty without the key has none.

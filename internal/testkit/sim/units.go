@@ -204,7 +204,7 @@ func (s fakeSystemd) Awaited(_ context.Context, name string) (awaits string) {
 	return awaits
 }
 
-func (s fakeSystemd) LastLine(ctx context.Context, unit systemd.Unit) string {
+func (s fakeSystemd) LastLineWithClues(ctx context.Context, unit systemd.Unit) string {
 	var now Unit
 	s.host.EditUnit(unit.Name, func(u *Unit) { now = *u })
 	if wait(ctx, now.JournalTakes) != nil {
