@@ -21,7 +21,7 @@ func (m *Manager) CheckChange(next []config.Duty) error {
 			for _, v := range d.VIPs {
 				isSpare := !sameFamily(v, h.vip) && view.isOfMissingFamily(v, d.VIPs)
 				if why, _ := view.problem(v); why != "" && !isSpare && !isAmong(v, m.given[h.alias]) {
-					return fmt.Errorf("the new vip of %s would replace %v, which works: %s", d.Name, h.vip, why)
+					return fmt.Errorf("the new vip of %s would replace %v, which works: %s; correct the vip, or bring its interface up first", d.Name, h.vip, why)
 				}
 			}
 		}
