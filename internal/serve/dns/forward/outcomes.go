@@ -19,7 +19,7 @@ import (
 // An upstream is unreliable if these queries alternate between success and failure.
 //
 // An upstream that has lost its own way out passes them from its cache. Then most queries fail, in many domains.
-// Failures in a row are also judged alone, so earlier successes do not delay the problem.
+// Failures in a row, and a new majority of them, are also judged alone, so earlier successes do not delay the problem.
 
 const (
 	// outcomeWindow is the age of the oldest outcome or control query that counts.
@@ -48,7 +48,8 @@ type outcomes struct {
 	lastSignal        int64
 	failedBits        byte   // of the latest query that has failed
 	streak            streak // the failures since lastSuccess
-	domainsFailSince  int64  // 0: the latest look has not found that problem
+	majority          majority
+	domainsFailSince  int64 // 0: the latest look has not found that problem
 }
 
 // harm is a time in which queries have failed or needed a second attempt, without a pause of clientsQuiet.
@@ -190,7 +191,8 @@ func (c *outcomes) tallyOf(fl *flight, clients int, got outcome, now int64) tall
 func (g *group) recordFailure(fl *flight, clients int, got outcome, now int64) {
 	c := &g.outcomes
 	if g.hasOutage(now) { // an outage says nothing of domains
-		c.present.domains, c.previous.domains, c.streak = 0, 0, streak{}
+		c.present.domains, c.previous.domains = 0, 0
+		c.streak, c.majority = streak{}, majority{}
 		c.outageFailsUntil = now + int64(totalTime)
 	}
 	if g.isRefusing() {
@@ -201,6 +203,7 @@ func (g *group) recordFailure(fl *flight, clients int, got outcome, now int64) {
 	if c.streak = c.recentStreak(now); fl.start >= c.lastSuccess {
 		c.streak.add(t, fl.start, now)
 	}
+	c.majority.addFailure(t, fl.start, now)
 	c.lastFailure, c.failedBits = now, fl.key.bits()
 	c.harm.add(fl.start, now)
 }
@@ -241,6 +244,7 @@ func (f *Forwarder) recordOutcome(fl *flight, clients int, got outcome, now int6
 			g.outcomes.endRefusals()
 		}
 		g.outcomes.present.forwarded += clients
+		g.outcomes.majority.addAnswers(clients)
 		g.outcomes.lastSuccess, g.outcomes.streak = now, streak{}
 		if now-fl.start >= int64(attemptTime) && len(fl.attempts) > 1 {
 			g.outcomes.present.retried++ // only its first client has waited that long
@@ -351,12 +355,15 @@ func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []prob
 		return []problem.Problem{p}
 	}
 	c.harm.endReport(now)
-	upstreams := g.responding(since != 0, now)
+	mostFail := c.majority.isProblem(now)
+	upstreams := g.responding(since != 0 || mostFail, now)
 	switch {
 	case upstreams == nil:
 		return nil
 	case inARow.isProblem() && g.hasRespondedSince(inARow.since): // otherwise the upstreams are about to count as down
 		recent, c.domainsFailSince = inARow.tally, cmp.Or(since, inARow.since)
+	case mostFail:
+		recent, c.domainsFailSince = c.majority.tally, cmp.Or(since, c.majority.since)
 	case manyFail && recent.failsInManyDomains():
 		c.domainsFailSince = cmp.Or(since, now)
 	default:

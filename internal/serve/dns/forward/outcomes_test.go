@@ -392,6 +392,40 @@ func TestFailuresInARow(t *testing.T) {
 	}
 }
 
+// oncePerSecond is a firewall that limits the rate of queries.
+func oncePerSecond() behavior {
+	var mu sync.Mutex
+	var passed time.Time
+	return func(q *dns.Msg, respond func(*dns.Msg)) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(passed) < time.Second {
+			return nil
+		}
+		passed = time.Now()
+		return responds(dns.RcodeSuccess)(q, respond)
+	}
+}
+
+// TestUpstreamLimitsItsRate: neither earlier successes nor the few present ones hide the failures, or their beginning.
+func TestUpstreamLimitsItsRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, true, responds(dns.RcodeSuccess))
+		h.watch(30)
+		began := time.Now()
+		h.change(1, oncePerSecond())
+		const noticed = 8 // seconds: a query fails after totalTime
+		for i, all := range h.watch(40)[noticed:] {
+			if len(all) == 0 || i == 0 && all[0].Since.Sub(began).Abs() > 2*time.Second {
+				t.Fatalf("%d s after %v: got %+v", i+noticed, began, all)
+			}
+		}
+		h.change(1, responds(dns.RcodeSuccess))
+		h.watch(12)
+		problemtest.Want(t, h.failing)
+	})
+}
+
 // TestBurstOfBrokenNames: some failures between two successes are no problem.
 func TestBurstOfBrokenNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
