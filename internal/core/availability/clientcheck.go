@@ -47,8 +47,9 @@ type ClientCheck struct {
 	RunsProgram bool
 	// Before is the state by earlier tests, also those at another host. Only a success ends it.
 	Before State
-	// WasDownHere reports that all tests have failed at this host, and none has succeeded since. Unlike Before, that does not expire.
-	WasDownHere bool
+	// HasFailedHere reports that the tests of all testers, or of the only one, have failed at this host, and none has succeeded since.
+	// Unlike Before, that does not expire.
+	HasFailedHere bool
 	// ListenerDown reports that the check has succeeded once, and tests only a listener that is down on the active host.
 	// That host is then a witness, too.
 	ListenerDown bool
@@ -91,7 +92,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 		all = append(all, c.listenerDown(failing))
 	case hasFailed && !c.HasSuccess():
 		all = append(all, StillUnreached(c.arguments(Test{}, nil), c.Before))
-	case c.WasDownHere && !c.HasSuccess() && len(unproven) == 0: // a changed check has a problem of its own
+	case c.HasFailedHere && !c.HasSuccess() && len(unproven) == 0: // a changed check has a problem of its own
 		all = append(all, problem.Untested.With(c.arguments(Test{}, nil)))
 	}
 	all = append(all, c.glitches(counting, len(all) > 0)...)

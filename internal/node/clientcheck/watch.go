@@ -40,8 +40,8 @@ type watch struct {
 	loneGlitch time.Time
 	// neverFailed reports that all tests succeeded when the watch before ended, and that none has failed since.
 	neverFailed bool
-	// wasDown is [availability.ClientCheck.WasDownHere].
-	wasDown bool
+	// hasFailed is [availability.ClientCheck.HasFailedHere], and wasDown reports that this has proved an outage.
+	hasFailed, wasDown bool
 	// byActive is that of the verdict. An earlier verdict of that kind holds until insideKnown: by then, this
 	// host has found whether its own listener or unit is down, and testers have tried it since its return. No test prolongs that.
 	byActive    bool
@@ -78,7 +78,7 @@ func (w *watch) continueFrom(before *watch) {
 	if before == nil {
 		return
 	}
-	w.wasDown = before.wasDown
+	w.hasFailed, w.wasDown = before.hasFailed, before.wasDown
 	hadFault := slices.ContainsFunc(before.problems, func(p problem.Problem) bool { return p.Code != problem.FailedLately.Code })
 	w.neverFailed = before.expected == working && len(before.replies) > 0 && before.failingTesters() == 0 && !hadFault
 }
@@ -141,7 +141,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 		})
 	}
 	isDownByTests := tested.IsDown()
-	tested.WasDownHere = w.wasDown
+	tested.HasFailedHere = w.hasFailed
 	if tested.ListenerDown = in.listenerDown && m.proven == c.fingerprint; tested.ListenerDown {
 		w.insideKnown = now
 		tested.ListenerSince = slices.MaxFunc([]time.Time{in.listenerSince, w.replied}, time.Time.Compare)
@@ -167,6 +167,8 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	}
 	isUnreached := func(p problem.Problem) bool { return p.Code == problem.Unreached.Code }
 	w.wasDown = isDownByTests && slices.ContainsFunc(found, isUnreached) || w.wasDown && !tested.HasSuccess()
+	isPartly := func(p problem.Problem) bool { return p.Code == problem.PartlyUnreached.Code }
+	w.hasFailed = (w.hasFailed || w.wasDown || slices.ContainsFunc(found, isPartly)) && !tested.HasSuccess()
 	changed = !slices.EqualFunc(found, w.problems, isSame)
 	w.problems, w.judged = found, now
 	return changed

@@ -417,6 +417,20 @@ func TestOutageWithoutTesters(t *testing.T) {
 	})
 }
 
+// TestOnlyTesterLeaves: its goodbye does not repair what it has found.
+func TestOnlyTesterLeaves(t *testing.T) {
+	oneActiveOf(t, 2, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		blockAt(c, c.Hosts[0], sim.Refused)
+		time.Sleep(noticed)
+		c.Hosts[1].Shutdown()
+		c.Holds(30*time.Second, "degraded", hasState(t, c.Hosts[0], availability.Degraded, sim.Service))
+		c.World.SetWays(nil)
+		c.Hosts[1].Start()
+		c.Within(noticed, "up", hasState(t, c.Hosts[0], availability.Up))
+		return c.Hosts[0]
+	})
+}
+
 // TestServerAnswersWithError: the advice is not about the network if the server has answered.
 func TestServerAnswersWithError(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
