@@ -55,6 +55,11 @@ func (c *Core) act(t failover.Transition, why string, command config.Command) {
 	}
 }
 
+// noteDroppedCheck records that a failing check was removed. Nothing has recovered, so it has no hook and no notice.
+func (c *Core) noteDroppedCheck(name, failure string) {
+	c.journal.Add(journal.Entry{Event: journal.Healthy, Alias: name, Reason: journal.Unchecked, Error: failure})
+}
+
 // noteChoice records a change of follow. That is no change of health, so it has no event and no notice.
 func (c *Core) noteChoice(e journal.Entry, last control.CheckResult) {
 	passes := e.Event == journal.Healthy

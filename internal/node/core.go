@@ -227,7 +227,8 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 	})
 	duties.InheritUnits(cfg)
 	checks := &health.Checks{Options: health.Options{
-		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Starts: failover.NewStarts(), Turned: wake.New(),
+		Log: c.log, Records: c.records, State: c.state, Probe: duties.WithDatabases(), Act: c.act, Dropped: c.noteDroppedCheck,
+		Starts: failover.NewStarts(), Turned: wake.New(),
 	}}
 	checks.Apply(cfg, kept)
 	duties.Apply(cfg)

@@ -59,10 +59,10 @@ var (
 		Title:  "the client-check of {alias} has not succeeded since it failed",
 		Remedy: "Wait a few seconds for the next tests.",
 	})
-	// Untested follows StillUnreached on the host at which all tests have failed. Nobody knows whether that outage is over.
+	// Untested follows StillUnreached on the host at which all tests have failed. Nobody knows whether that fault is over.
 	Untested = Define[Tests](Row{
 		Code: "untested", Kind: KindService, Severity: Warning, Clients: SomeClients,
-		Title: "{alias} may still be down on {host}", Reason: "its client-check has failed there, and no standby has reported a success since",
+		Title: "{alias} may be down on {host}", Reason: "its client-check has failed there, and no standby has reported a success since",
 		Remedy: "Try the service from a client. Look at the network and the load of {host}, and bring back a standby that can run the check. " +
 			"To clear this warning without a standby, restart the daemon on {host}.",
 	})

@@ -34,6 +34,8 @@ type Options struct {
 	Starts failover.Starts
 	// Turned is set when a check begins or ceases to pass, or to find its port closed.
 	Turned wake.Signal
+	// Dropped takes a name whose check has failed, and is gone, with its last error if that is known. No transition ends that failure.
+	Dropped func(name, failure string)
 }
 
 // Checks are the health checks of this node.
@@ -42,19 +44,36 @@ type Checks struct {
 	task.Group[*healthCheck]
 	users   portUsers
 	endings atomic.Pointer[endings]
+	// droppedAtStart has the names for Dropped whose check failed in the last run.
+	droppedAtStart []string
 }
 
 type healthCheck struct {
 	*failover.HealthDriver
-	cfg    atomic.Pointer[config.HealthCheck] // the present one
-	push   atomic.Pointer[check.Push]         // takes the reports of applications; nil: it has a probe
-	last   atomic.Pointer[control.CheckResult]
-	good   atomic.Pointer[time.Time] // when the last successful one began, or the daemon resumed as healthy
-	failed atomic.Pointer[failedAt]  // the error of the last one, if it has an address
+	cfg         atomic.Pointer[config.HealthCheck] // the present one
+	push        atomic.Pointer[check.Push]         // takes the reports of applications; nil: it has a probe
+	last        atomic.Pointer[control.CheckResult]
+	good        atomic.Pointer[time.Time] // when the last successful one began, or the daemon resumed as healthy
+	failed      atomic.Pointer[failedAt]  // the error of the last one, if it has an address
+	isUnhealthy atomic.Bool
+}
+
+// Run runs the checks until ctx is done.
+func (c *Checks) Run(ctx context.Context) error {
+	for _, name := range c.droppedAtStart {
+		c.Dropped(name, "")
+	}
+	return c.Group.Run(ctx)
 }
 
 // Apply ends, changes and adds checks as another configuration wants. At a start, kept is what the last run left.
 func (c *Checks) Apply(cfg *config.Config, kept state.Kept) {
+	for name, h := range c.List() {
+		checked, _, _ := c.Records.Checks(name)
+		if !checked && cfg.HasAlias(name) && h.isUnhealthy.Load() && !h.cfg.Load().Rule.Follows {
+			c.Dropped(name, c.Failure(name))
+		}
+	}
 	c.EndUnused()
 	for _, next := range cfg.Checked() {
 		h := c.Get(next.Name)
@@ -69,11 +88,17 @@ func (c *Checks) Apply(cfg *config.Config, kept state.Kept) {
 			h.Change(next.Rule, nil)
 		}
 	}
+	for name, wasHealthy := range kept.Health {
+		if !wasHealthy && c.Get(name) == nil && cfg.HasAlias(name) {
+			c.droppedAtStart = append(c.droppedAtStart, name)
+		}
+	}
 }
 
 func (c *Checks) add(cfg config.HealthCheck, resume failover.Health) {
 	h := new(healthCheck)
 	h.cfg.Store(&cfg)
+	h.isUnhealthy.Store(resume == failover.Unhealthy)
 	if resume == failover.Healthy { // if no check confirms that, the outage counts from now
 		h.good.Store(new(time.Now()))
 	}
@@ -81,7 +106,10 @@ func (c *Checks) add(cfg config.HealthCheck, resume failover.Health) {
 		Name: cfg.Name, Rule: cfg.Rule, Check: c.probe(h, cfg),
 		Addr:   func() netip.Addr { return c.Records.Address(cfg.Name) },
 		Number: c.State.Health(cfg.Name), Resume: resume, Starts: c.Starts,
-		Publish: func(v failover.Health) { c.Records.SetHealth(cfg.Name, v) },
+		Publish: func(v failover.Health) {
+			h.isUnhealthy.Store(v == failover.Unhealthy)
+			c.Records.SetHealth(cfg.Name, v)
+		},
 		Shell: failover.Shell{Log: c.Log, Act: func(t failover.Transition, why string) {
 			command := h.cfg.Load().OnInactivate
 			if t.Status == failover.Healthy.String() {

@@ -26,6 +26,8 @@ const (
 	factsTimeout = 500 * time.Millisecond
 	// factsKept is how long nobody asks again, and factsCount how long they count if that fails.
 	factsKept, factsCount = time.Second, 15 * time.Second
+	// factsCountAlone is factsCount if no heartbeat shows that the host lives. [Commands.AskLateHosts] asks a slow one more often.
+	factsCountAlone = callTimeout + time.Second
 	// A living host counts as silent when silentRequests in a row have had no reply for silentAfter:
 	// a few can get lost. If its heartbeats arrive meanwhile, only its problems are unknown.
 	silentAfter, silentRequests = 5 * time.Second, 3
@@ -77,6 +79,8 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Untold = &problem.NotAsked
 		case a.received.IsZero(), !a.startSeen.IsZero(), a.asked.Sub(a.received) > factsCount:
 			h.Untold = &problem.NoReport
+		case a.asked.Sub(a.received) > factsCountAlone && (life.Far || life.Last.IsZero()) && !isHeardByAny(others, h.Address):
+			h.Untold = &problem.NoReport
 		case a.isSilent() && h.IsAlive(): // only its heartbeats come in time
 			h.Untold = &problem.NoReport
 		case a.missed > 0 && c.isDeaf(h.Address): // its facts are from before the fault
@@ -115,6 +119,16 @@ func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts 
 		}
 	}
 	return contacts
+}
+
+// isHeardByAny reports whether a host that has just replied gets the heartbeats of another one.
+func isHeardByAny(others map[catalog.Owner]hostFacts, host catalog.Owner) bool {
+	for _, other := range others {
+		if other.missed == 0 && other.facts.Hearing[host] {
+			return true
+		}
+	}
+	return false
 }
 
 // isDeaf reports whether the heartbeats of a node arrive, and those of this one do not arrive there. After a while, the table calls it dead.

@@ -307,8 +307,10 @@ func (f Finding) with(text string) string {
 		return text + " (since " + at + " or earlier)"
 	case row.FromLastGood:
 		return text + " (counted from " + at + ")"
-	case f.Kind == problem.KindDead: // its last heartbeat dates it
+	case f.Code == problem.Alone.Code:
 		return text + " (since " + at + ")"
+	case f.Kind == problem.KindDead: // this host may have been cut off first
+		return text + " (not heard here since " + at + ")"
 	}
 	return text + " (noticed " + at + ")"
 }

@@ -85,6 +85,9 @@ const (
 	// Found is the reason if Peer was active already when this node met it.
 	Found = "found"
 
+	// Unchecked is the reason of Healthy if the failing check was removed. Error is its last one.
+	Unchecked = "unchecked"
+
 	// WallClock is the reason of Unseen if only that clock has the time: the machine was suspended, or the clock was set.
 	WallClock = "wall-clock"
 

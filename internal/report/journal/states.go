@@ -46,6 +46,8 @@ type States struct {
 	// servedHere and silent are those of the latest look.
 	servedHere map[string]bool
 	silent     map[netip.Addr]time.Time
+	// servedUntil has the look that has found the end of this host's latest service.
+	servedUntil map[string]time.Time
 	// ended has the latest outage and the latest degraded time of each service that a problem of this host has caused.
 	ended map[subjectState]availability.Period
 	// tookOver has when a host has last begun to serve each service.
@@ -168,6 +170,10 @@ func (s *States) Update(look Look) []Entry {
 			mayHaveDiedTogether := len(look.Silent) > len(s.silent)
 			standing.Since, standing.OrEarlier = time.Time{}, standing.OrEarlier && mayHaveDiedTogether
 		}
+		outlivedLost := standing.Lost.IsValid() && !standing.Since.IsZero() && s.servedUntil[c.Name].After(standing.Since)
+		if outlivedLost { // gossip finds a host dead seconds after its end
+			standing.Since = s.servedUntil[c.Name]
+		}
 		failed, checkFailed := s.newFailure(standing, look)
 		if checkFailed {
 			standing.Since, standing.FromLastGood = failed, true
@@ -194,7 +200,7 @@ func (s *States) Update(look Look) []Entry {
 			if standing.FromLastGood {
 				c.unnoticed = look.Time.Sub(c.since).Round(time.Millisecond).Seconds()
 			}
-			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name]
+			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name] || outlivedLost
 			isVacantToOthers := c.isVacancy() || standing.Unfinished && c.state == availability.Down
 			c.afterService = isVacantToOthers && wasHere && before.isServed() && c.changed.After(before.changed)
 			s.noteEnd(c.Subject, before, c.changed)
@@ -212,13 +218,26 @@ func (s *States) Update(look Look) []Entry {
 			changes = append(changes, change{Subject: subject, noted: noted{condition: gone, changed: look.Time}})
 		}
 	}
-	s.latest, s.known = next, map[problem.Key]time.Time{}
-	s.servedHere, s.silent = look.ServedHere, look.Silent
+	s.latest, s.silent, s.known = next, look.Silent, map[problem.Key]time.Time{}
+	s.noteServed(look)
 	for _, p := range look.Problems {
 		s.known[p.Key()] = p.Since
 	}
 	s.noteHarms(look)
 	return entriesOf(changes, look)
+}
+
+// noteServed keeps what this host serves, and when that has ended.
+func (s *States) noteServed(look Look) {
+	until := map[string]time.Time{}
+	for name, serves := range look.ServedHere {
+		if s.servedHere[name] && !serves {
+			until[name] = look.Time
+		} else if at, hasServed := s.servedUntil[name]; hasServed {
+			until[name] = at
+		}
+	}
+	s.servedHere, s.servedUntil = look.ServedHere, until
 }
 
 // wasServedSince reports whether another host has served after the last sign of life from which a vacancy dates.
@@ -276,7 +295,9 @@ func (n *noted) bridge(before noted) {
 
 // noteTakeover keeps when a host has last begun to serve a service.
 func (s *States) noteTakeover(subject availability.Subject, look Look) {
-	if subject.Kind != availability.Service || !look.Started[subject.Name] {
+	name := subject.Name
+	staysHere := look.OnDuty[name] && s.servedHere[name] && look.ServedHere[name] // a replaced host seems to serve when it comes back
+	if subject.Kind != availability.Service || !look.Started[name] || staysHere {
 		return
 	}
 	if s.tookOver == nil {

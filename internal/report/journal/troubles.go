@@ -108,6 +108,7 @@ func ServerEnding(p problem.Problem) Entry {
 // CheckErrors finds the errors of checks that no entry [Unhealthy] has. Its zero value is ready.
 type CheckErrors struct {
 	failing map[string]failure // by alias, at the look before
+	looked  time.Time
 }
 
 // A failure has an allowance of errorBurst entries, and regains one in each errorPause. So an error that differs
@@ -137,16 +138,20 @@ func (f failure) isNews(err string, now time.Time) bool {
 // timeout, and a later one has the cause. A check that has never passed has no first entry at all. recent
 // returns the latest entries.
 func (c *CheckErrors) Update(all []problem.Problem, now time.Time, recent func() []Entry) (entries []Entry) {
-	before := c.failing
-	c.failing = map[string]failure{}
+	before, previousLook := c.failing, c.looked
+	c.failing, c.looked = map[string]failure{}, now
 	latest := sync.OnceValue(func() map[string]Entry { return latestHealth(recent()) })
 	for _, p := range all {
 		if p.Code != problem.CheckFails.Code {
 			continue
 		}
-		f := before[p.Alias]
+		f, hasFailedBefore := before[p.Alias]
 		if e, found := latest()[p.Alias]; found {
 			f.latest = e
+		}
+		isOfFormerCheck := f.latest.Reason == Unchecked || hasFailedBefore && f.latest.Time.Before(previousLook)
+		if f.latest.Event == Healthy && isOfFormerCheck { // a reload has added this one, so no entry Unhealthy follows
+			f.latest = Entry{}
 		}
 		if f.rested.Before(now) || f.latest.Event == Unhealthy {
 			f.rested = now

@@ -43,8 +43,12 @@ const estimateLags = 6 * time.Second
 // missedByThird returns the silences of a host at others that heard its rival then. Only a candidate would
 // have noticed a short silence of both.
 func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
+	ofHost := s.silencesAround(host, at)
+	if ofHost == nil { // as for nearly all of the hundreds that can have missed the rival
+		return nil
+	}
 	ofRival := s.silencesAround(rival, at)
-	return selected(s.silencesAround(host, at), func(m *miss) bool {
+	return selected(ofHost, func(m *miss) bool {
 		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by })
 		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth
 	})
@@ -72,7 +76,8 @@ func (s *story) wasIsolatedAlone(took *Event) bool {
 	}
 	missedAnother := func(e *Event) bool {
 		c := e.Entry.Cause
-		return e.Node != took.Node && c.Is(cause.Silent) && c.Node != took.Node && (e.Entry.Isolated || c.Node == took.Entry.Cause.Node)
+		isOfOthers := e.Node != took.Node && c.Is(cause.Silent) && c.Node != took.Node
+		return isOfOthers && (e.Entry.Isolated || c.Node == took.Entry.Cause.Node) && !s.wasCutOffAlone(e.Node, span{e.Time, e.Time})
 	}
 	for _, events := range s.timeline.events {
 		if slices.ContainsFunc(during(events, span{took.began(), took.Time.Add(together)}), missedAnother) {
@@ -111,6 +116,11 @@ func (t *timeline) heardAgainBeside(host, rival netip.Addr, at time.Time) (back 
 // cuts returns the silences of a host at two others that heard each other, as far as they touch a span.
 func (t *timeline) cuts(host netip.Addr, when span) []*miss {
 	return selected(t.agreed[host], func(m *miss) bool { return m.touches(when) })
+}
+
+// wasCutOffAlone reports whether witnesses prove that of a host. What it has missed then says nothing about others.
+func (t *timeline) wasCutOffAlone(host netip.Addr, when span) bool {
+	return t.cuts(host, when) != nil && !t.isOneSideOfSplit(host, when)
 }
 
 // findCuts notes those of all hosts.

@@ -103,15 +103,16 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 		}
 	}
 	for _, e := range s.timeline.events[s.alias] {
-		isTold := near(e.Time, calm) != nil || near(e.Time.Add(time.Second), 0) != nil
-		if e.matters() && !isTold && !s.isInStaticHarm(e.Time) {
+		// An incident that begins a moment later has the event, too.
+		around := func() *Incident { return cmp.Or(near(e.Time, calm), near(e.Time.Add(moment), 0)) }
+		if e.matters() && around() == nil && !s.isInStaticHarm(e.Time) {
 			in := s.newIncident(span{e.Time, e.Time})
 			in.Title, in.kind, in.node = fmt.Sprintf("%s on %s: %s", s.alias, e.Name, e.Text), fmt.Sprint(e.Entry.Event, e.Entry.Cause.Code, e.Node), e.Node
 			all = append(all, in)
 		}
 		isOutage := func(in *Incident) bool { return in.Out > 0 && in.has(e.Time) }
 		if s.hadClientsWhileFailing(e) && !slices.ContainsFunc(all, isOutage) {
-			s.addLateRemoval(cmp.Or(near(e.Time, calm), near(e.Time.Add(time.Second), 0)), e)
+			s.addLateRemoval(around(), e)
 		}
 	}
 	sortIncidents(all)
@@ -172,11 +173,12 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 		in.Again = append(in.Again, fmt.Sprintf("At %s, the health check on %s found: %s", s.clock(e.Time), e.Name, withoutStop(e.Entry.Error)))
 	}
 	if o.unsure {
-		in.Unsure, in.kind, in.headline = true, "unsure", "no journal says whether a host served"
+		in.Unsure, in.kind, in.headline = true, "unsure", "it is not known whether any host served"
 		return in
 	}
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = s.mayBeShorter(o)
+	in.Unsure = in.Unsure || in.AtMost && s.beginsWithoutJournal(o) // then it is no upper bound
 	if hosts := s.unrecordedHosts(o); hosts != nil {
 		in.Again = append(in.Again, "No journal says whether "+brief(s.names(hosts))+" served for a part of this time. In that case, the uptime was higher")
 	}

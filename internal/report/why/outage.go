@@ -169,11 +169,24 @@ func (s *story) bringUpToDate(o *outage) {
 	case removal != nil && o.reasons[0].Code != AliasRemoved:
 		o.to = removal.Time
 		o.reasons = selected(o.reasons, func(r Reason) bool { return r.Code != AliasRemoved }) // that has ended it
-	case s.isGone(), hasHost && !isHarmed && o.next == nil: // a journal that is missing has the rest
+	case s.isGone():
 		o.to = o.from
+	case hasHost && !isHarmed && o.next == nil: // a journal that is missing has the rest
+		o.to = s.recordedEnd(o)
 	case isUnknown && len(s.runs) == 1: // the only host with a journal is isolated
 		o.unsure = true
 	}
+}
+
+// recordedEnd returns until when the host that began an outage has recorded the service as down; else that beginning.
+func (s *story) recordedEnd(o *outage) time.Time {
+	end := o.from
+	for _, r := range s.recordsOn(o.reasons[0].Node) {
+		if r.state == availability.Down && !r.lasts() && r.widened(lookDelay).has(end) {
+			end = latest(end, r.to)
+		}
+	}
+	return end
 }
 
 // addOutage adds the gap between two services. If one host fails right after the other, that is one outage.

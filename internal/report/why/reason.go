@@ -257,8 +257,10 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 	}
 	switch r.Code {
 	case CheckFailed, CheckChanged, ServerCrashed:
-		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.is(journal.Healthy) {
-			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.is(journal.Healthy) }
+		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.dropsCheck() && since(journal.Healthy, journal.StillUnhealthy) == e {
+			return "The check on " + e.Name + " was removed at " + s.clock(e.Time) + ", while it still failed"
+		} else if e != nil && e.isRecovery() {
+			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.isRecovery() }
 			resolved := "Resolved at " + s.clock(e.Time)
 			if incidentEnd.Sub(e.Time) > moment { // clients have failed for longer
 				resolved = "The check on " + e.Name + " has passed since " + s.clock(e.Time)
@@ -271,10 +273,10 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 			}
 			return resolved + ". The log of the service on " + e.Name + " may say why it failed"
 		}
-		if c, _ := s.service.Candidate(r.Node); !c.IsAlive() || c.Healthy || s.nodes[r.Node].Works {
+		if !s.stillFails(r.Node, since(journal.Unhealthy, journal.StillUnhealthy)) {
 			return "The log of the service on " + s.name(r.Node) + " may say why it failed"
 		}
-		if e := s.firstAfter(r, func(e *Event) bool { return e.is(journal.Healthy) }); e != nil {
+		if e := s.firstAfter(r, (*Event).isRecovery); e != nil {
 			return "The check passed again at " + s.clock(e.Time) + ", and fails again now"
 		}
 	case Silence:
@@ -307,6 +309,20 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 		}
 	}
 	return cmp.Or(r.again, s.fill(words[r.Code].again, r, s.alias))
+}
+
+// stillFails reports whether the check of a host is known to fail now. failure is its latest entry about that, or nil. The table
+// also calls a host unhealthy that is drained or frozen, and a daemon records no first check that passes.
+func (s *story) stillFails(host netip.Addr, failure *Event) bool {
+	c, _ := s.service.Candidate(host)
+	if !c.IsAlive() || c.Healthy || s.nodes[host].Works {
+		return false
+	}
+	if failure == nil || s.nodes[host].CheckError != "" {
+		return true
+	}
+	isLater := func(away *lapse) bool { return away.from.After(failure.Time) }
+	return failure.run.lasts() && !slices.ContainsFunc(s.withdrawals(host), isLater)
 }
 
 // firstAfter returns the first event of a reason's host after it, of which something is true; nil: there is none.

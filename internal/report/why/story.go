@@ -62,6 +62,7 @@ func (s *story) read() *story {
 	s.excuseChecks()
 	s.addHarms()
 	s.addIdleHosts()
+	s.addCutsOfName()
 	return s
 }
 
@@ -211,7 +212,9 @@ func (s *story) addSilence(t *tenure) {
 		return
 	}
 	ofSilent := s.missesOf(before.node, at)
-	byThird := func(m *miss) bool { return m.by != t.node && m.by != before.node && !m.heard }
+	byThird := func(m *miss) bool {
+		return m.by != t.node && m.by != before.node && !m.heard && !s.wasCutOffAlone(m.by, at)
+	}
 	l := &lapse{span{s.silentSince(before.node, t), earliest(t.from, t.to)}, s.silence(t, before)}
 	if ended, found := before.ownEndIn(span{l.from, t.took.Time}); found && l.from.Equal(t.took.began()) && s.listensSince(t).After(l.from) {
 		l.from = ended

@@ -154,7 +154,7 @@ func (r *replay) lapse(from time.Time, why Reason) *lapse {
 
 func finish(l **lapse, at time.Time) {
 	if *l != nil {
-		(*l).to, *l = at, nil
+		(*l).to, *l = earliest((*l).to, at), nil
 	}
 }
 
@@ -239,6 +239,9 @@ func (s *story) mayBeLonger(o *outage) bool {
 	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || wasDegraded {
 		return true
 	}
+	if slices.ContainsFunc(during(s.timeline.events[s.alias], span{o.to, o.to}.widened(moment)), (*Event).dropsCheck) {
+		return true
+	}
 	return s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return s.isUnwatchedBeside(t, o) || o.followsUnrecorded(t) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
@@ -319,9 +322,10 @@ func (r *replay) noteHealth(e *Event) {
 		why.isSampled = e.Entry.Unnoticed > 0
 		finish(&r.sick, e.Time)
 		r.sick, r.sickAt, r.judged = r.lapse(e.began(), why), e.Time, true
+		r.sick.to = r.addedAgainAfter(e.Time)
 	case journal.Healthy:
 		if !r.judged && !r.changed.IsZero() { // it had not worked since then
-			r.sick = r.lapse(r.changed, Reason{Code: CheckFailed, Node: r.node})
+			r.sick = r.lapse(r.changed, Reason{Code: CheckFailed, Node: r.node, Detail: e.Entry.Error})
 		}
 		finish(&r.sick, e.Time)
 		r.judged = true
@@ -335,6 +339,23 @@ func (r *replay) noteHealth(e *Event) {
 		finish(&r.down, e.Time)
 	}
 }
+
+// addedAgainAfter returns when the host has got the alias back that it gave up after a time, or forever. Its check is a new one then.
+func (r *replay) addedAgainAfter(at time.Time) time.Time {
+	for _, away := range r.withdrawn {
+		if away.from.After(at) && !away.lasts() {
+			return latest(away.from, away.to.Add(-lookDelay))
+		}
+	}
+	return forever
+}
+
+// dropsCheck reports whether a host counts as healthy only because its failing check was removed.
+func (e *Event) dropsCheck() bool {
+	return e.is(journal.Healthy) && e.Entry.Reason == journal.Unchecked
+}
+
+func (e *Event) isRecovery() bool { return e.is(journal.Healthy) && !e.dropsCheck() }
 
 // mayBring reports whether the host may have the alias only since an event.
 func (r *replay) mayBring(e *Event) bool {

@@ -17,7 +17,7 @@ import (
 func (s *story) unrecordedHosts(o *outage) []netip.Addr {
 	first := o.reasons[0]
 	own := last(s.runs[first.Node], func(r *run) bool { return r.from.Before(o.from) })
-	if first.Code != Stopped && first.Code != Crashed || s.dutiless || own == nil || own.lasts() {
+	if first.Code != Stopped && first.Code != Crashed || own == nil || own.lasts() {
 		return nil
 	}
 	gone := latest(o.from, own.to).Add(moment)
@@ -27,8 +27,15 @@ func (s *story) unrecordedHosts(o *outage) []netip.Addr {
 	}
 	hasAll := func(away span) bool { return away.has(unrecorded.from) && !away.to.Before(unrecorded.to) }
 	return selected(slices.SortedFunc(maps.Keys(s.nodes), netip.Addr.Compare), func(host netip.Addr) bool {
-		return s.runs[host] == nil && s.mayBeCandidate(host) && !slices.ContainsFunc(s.givenUp(host, o.from), hasAll)
+		isAssumed := s.dutiless && s.involves(host) // see assumeServing
+		return s.runs[host] == nil && !isAssumed && s.mayBeCandidate(host) && !slices.ContainsFunc(s.givenUp(host, o.from), hasAll)
 	})
+}
+
+// beginsWithoutJournal reports whether an outage begins with the silence of a host whose journal is missing. Only that has its earlier faults.
+func (s *story) beginsWithoutJournal(o *outage) bool {
+	first := o.reasons[0]
+	return first.Code == Silence && !s.hasJournal(first.Node, o.from)
 }
 
 // firstRunAfter returns the earliest start of a daemon with the service that ran after a time.

@@ -27,6 +27,22 @@ func (s *story) addFailedTests(t *tenure) {
 	}
 }
 
+// addCutsOfName notes that a host of a name served nobody while it was cut off alone: the DNS of the others drops it.
+func (s *story) addCutsOfName() {
+	for _, t := range selected(s.tenures, func(t *tenure) bool { return s.dutiless && !t.seen }) {
+		for _, cut := range s.cuts(t.node, t.span) {
+			if t.to.Before(cut.from.Add(unnoticedByGossip)) || s.hasCutAt(t.node, cut.from.Add(cutShows)) || s.hadCompany(cut) {
+				continue
+			}
+			why := Reason{Code: Unheard, Node: t.node, Other: cut.by}
+			if slices.ContainsFunc(s.stallsOf(t), cut.isMostlyIn) {
+				why = Reason{Code: Stalled, Node: t.node}
+			}
+			t.lapses = append(t.lapses, &lapse{cut.span, why})
+		}
+	}
+}
+
 // whyTestsFailed returns the reason of such a lapse. If tests have passed in that silence, it does not explain their failure.
 func (s *story) whyTestsFailed(t *tenure, cut *miss, failed span) Reason {
 	isFailure := func(e *Event) bool { return e.result() == availability.Down && !e.began().After(failed.from) }

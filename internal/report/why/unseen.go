@@ -60,6 +60,8 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		}
 		silent := part
 		switch {
+		case s.dutiless && (r.isOfDaemon() || r.Code == Unheard):
+			part.to = s.nameKeptUntil(r, part)
 		case s.isDisputed(r):
 			all = append(all, s.disputedParts(r, part)...)
 			continue
@@ -69,8 +71,6 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 			part.to = part.from
 		case !r.isOfDaemon():
 			continue
-		case s.dutiless:
-			part.to = s.nameKeptUntil(r, part)
 		default:
 			part.to = s.addressKeptUntil(part)
 		}
@@ -288,10 +288,10 @@ func (s *story) unseenText(why Reason, length time.Duration) string {
 		return s.disputeText(why, length)
 	}
 	text := "For %s of this time, %s still had the virtual IP, and may have served clients"
-	if why.Code == Unheard {
-		text = "For %s of this time, %s still reached other hosts, and may have served clients"
-	} else if s.dutiless {
+	if s.dutiless {
 		text = "For %s of this time, DNS still had the address of %s, which may have served clients"
+	} else if why.Code == Unheard {
+		text = "For %s of this time, %s still reached other hosts, and may have served clients"
 	}
 	return fmt.Sprintf(text, exactly(length), s.name(why.Node))
 }

@@ -35,7 +35,7 @@ func (s *story) ownCutsAt(host netip.Addr, when span) []span {
 	})
 }
 
-// cutOffUntil returns until when the listener of a path was cut off, if that began with a silence; else the beginning of that silence.
+// cutOffUntil returns until when the host that listens on a path was cut off, if that began with a silence; else the beginning of that silence.
 func (s *story) cutOffUntil(p path, silentSince time.Time) time.Time {
 	until, noticing := silentSince, span{silentSince, silentSince.Add(cutShows)}
 	for _, cut := range selected(s.ownCutsAt(p.by, noticing), func(cut span) bool { return noticing.has(cut.from) }) {
@@ -47,7 +47,7 @@ func (s *story) cutOffUntil(p path, silentSince time.Time) time.Time {
 	return until
 }
 
-// couldHear reports whether a silence did not begin with a cut of the listener.
+// couldHear reports whether a silence did not begin with a cut of the host that listened.
 func (s *story) couldHear(p path, silentSince time.Time) bool {
 	return s.cutOffUntil(p, silentSince).Equal(silentSince)
 }

@@ -35,6 +35,9 @@ func (t *timeline) sentence(event *Event) string {
 	if e.Event == journal.Inactive && e.Cause.Is(cause.Superseded) {
 		return with("released the VIP", why)
 	}
+	if event.dropsCheck() {
+		return "the failing health check was removed"
+	}
 	switch e.Event {
 	case journal.Started:
 		return startText(event.run.previous)

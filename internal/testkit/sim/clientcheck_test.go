@@ -406,13 +406,13 @@ func TestOutageWithoutTesters(t *testing.T) {
 		blockAt(c, c.Hosts[0], sim.Refused)
 		time.Sleep(noticed)
 		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Looped })
-		isInDoubt := hasState(t, c.Hosts[0], availability.Degraded, "may still be down on server-01")
+		isInDoubt := hasState(t, c.Hosts[0], availability.Degraded, "may be down on server-01")
 		c.Within(2*noticed, "degraded", isInDoubt)
 		c.Holds(30*time.Second, "degraded", isInDoubt)
 		c.World.SetWays(nil)
 		c.Within(recovered, "up", hasState(t, c.Hosts[0], availability.Up))
 		time.Sleep(time.Second)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, about", "was degraded for", "may still be down")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, about", "was degraded for", "may be down")
 		return c.Hosts[0]
 	})
 }

@@ -125,7 +125,7 @@ func TestRoundActivateFails(t *testing.T) {
 		if all := asked.Core().Problems(t.Context()); len(all) == 0 || all[0].Severity() != problem.Critical || all[0].Host != "server-02" {
 			t.Errorf("the hook is no critical problem: %+v", all)
 		}
-		const remedy, doubt = "then run there: systemctl reload murakumo", "no journal says whether a host served mysql-server"
+		const remedy, doubt = "then run there: systemctl reload murakumo", "it is not known whether any host served mysql-server"
 		wantWords(t, whyText(t, asked), "CLIENTS MAY NOT ARRIVE THERE: on-activate failed on server-02", "was down for about", remedy, "!run-hook")
 		wantWords(t, history(), "was down for about", doubt, remedy, "!run-hook")
 

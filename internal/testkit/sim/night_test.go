@@ -27,20 +27,25 @@ func TestRandomNight(t *testing.T) {
 		setup := nightSetups[seed%uint64(len(nightSetups))]
 		n := newNight(t, setup, setup.layouts[seed/4%uint64(len(setup.layouts))], seed%4 > 0, seed)
 		defer n.Stop()
-		for range 8 {
-			n.change()
-			n.watch(n.pause())
-			if n.random.IntN(4) == 0 {
-				n.judgeHistory()
-			}
-		}
-		for len(n.lasting()) > 0 {
-			n.repair(n.lasting()[0])
-			n.watch(n.pause())
-		}
-		n.watch(15 * time.Second)
-		n.judgeHistory()
+		n.pass()
 	})
+}
+
+// pass makes some random changes, and then repairs all faults.
+func (n *night) pass() {
+	for range 8 {
+		n.change()
+		n.watch(n.pause())
+		if n.random.IntN(4) == 0 {
+			n.judgeHistory()
+		}
+	}
+	for len(n.lasting()) > 0 {
+		n.repair(n.lasting()[0])
+		n.watch(n.pause())
+	}
+	n.watch(15 * time.Second)
+	n.judgeHistory()
 }
 
 // trouble is a kind of fault, as the story of a failed test has it.
@@ -124,6 +129,7 @@ type night struct {
 	troubles []trouble
 	// candidates has the hosts with the service.
 	candidates []*sim.Host
+	isOfName   bool // see nightnames_test.go
 	begin      time.Time
 
 	mu     sync.Mutex // guards what follows
@@ -138,7 +144,7 @@ const requestEvery = 50 * time.Millisecond
 func newNight(t *testing.T, setup nightSetup, size layout, isTested bool, seed uint64) *night {
 	n := &night{Cluster: sim.NewSeededCluster(t, size.hosts, seed), t: t, random: rand.New(rand.NewPCG(seed, 1))}
 	setup.write(t, n.Cluster)
-	n.candidates = n.Hosts[:size.candidates]
+	n.candidates, n.isOfName = n.Hosts[:size.candidates], n.Hosts[0].File().Duties == nil
 	for _, h := range n.Hosts[size.candidates:] {
 		h.Edit(withoutService)
 	}
@@ -156,7 +162,9 @@ func newNight(t *testing.T, setup nightSetup, size layout, isTested bool, seed u
 	} else {
 		n.Start()
 	}
-	n.Within(20*time.Second, "the master is active", func() string { return n.Acts(n.Hosts[0]) })
+	if !n.isOfName {
+		n.Within(20*time.Second, "the master is active", func() string { return n.Acts(n.Hosts[0]) })
+	}
 	time.Sleep(10 * time.Second)
 	n.begin = time.Now()
 	n.note("%s, %+v, client-check: %v", setup.name, size, isTested)
@@ -251,6 +259,9 @@ const (
 )
 
 func (n *night) outcome() outcome {
+	if n.isOfName {
+		return n.outcomeOfName()
+	}
 	confirms := func(h *sim.Host) bool {
 		server := n.Database.Server(h)
 		return server.Up && !server.Hung && server.Source != modelserver.Nobody && !n.has(h, absences...)

@@ -128,7 +128,8 @@ func (n *night) judgeStatus() {
 	if len(n.present(n.candidates)) == 0 {
 		faultTakes = silenceShows
 	}
-	if n.lacksTester() || n.hasJustReturned() {
+	cannotTest := n.lacksTester() || n.hasJustReturned()
+	if cannotTest {
 		repairTakes = verdictExpires
 	}
 	mustShow := n.failedAlways(now.Add(-faultTakes), now) && !n.isNewlyActive(faultShows)
@@ -137,6 +138,7 @@ func (n *night) judgeStatus() {
 		n.wrong("no client is served")
 	case mustShow && n.canAllTell(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
 		n.wrong("no client is served, and all hosts can tell")
+	case cannotTest && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
 	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
 		n.wrong("all clients are served")
 	case state.IsHarm() && !v.Since.IsZero() && n.failedAlways(now.Add(-repairShows), now) && !n.isNewlyActive(time.Second/2):
@@ -153,11 +155,16 @@ func (n *night) judgeStatus() {
 		if strings.Contains(c.Cause, "is dead") && slices.ContainsFunc(n.faults, hasJustStarted) {
 			continue // see "dead" in docs/limits.md
 		}
+		if n.isOfName && len(n.Hosts) == 2 && n.hasJustReturned() {
+			continue // a host that was cut off misses the other one until gossip finds it
+		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
 			n.wrong("this cause is invented: %s", c.Cause)
 		}
 	}
 }
+
+func isUntested(f doctor.Finding) bool { return f.Code == problem.Untested.Code }
 
 // judgeLength judges the headline of an outage.
 func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
@@ -236,6 +243,7 @@ func (n *night) judgeUptime(past why.History) {
 			return covers(p.From, p.To) && (p.State == availability.Down || mayBeUnsure)
 		})
 		isTold = isTold || mayBeUnsure && len(past.Uptimes) == 0 // all of the time is unknown
+		isTold = isTold || n.isUnseenByGossip(at)
 		for _, u := range past.Uptimes {
 			isTold = isTold || mayBeUnsure && slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
 		}

@@ -355,7 +355,7 @@ func (f *Forwarder) failedQueries(g *group, overdue []*flight, now int64) []prob
 		return []problem.Problem{p}
 	}
 	c.harm.endReport(now)
-	mostFail := c.majority.isProblem(now)
+	mostFail := c.majority.isProblem(now) && g.hasRespondedSince(c.majority.firstFailure)
 	upstreams := g.responding(since != 0 || mostFail, now)
 	switch {
 	case upstreams == nil:
