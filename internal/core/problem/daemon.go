@@ -69,6 +69,12 @@ var (
 		Title: "{host} has the virtual IP {address} without being active", Reason: "another program has added it",
 		Remedy: "Remove it there with ip addr del, and from the network configuration. Until then, clients may reach this host.",
 	})
+	VIPAnswered = Define[AddressCopy](Row{
+		Code: "vip-answered", Kind: KindContested, Severity: Warning,
+		Title: "{host} can take clients of {alias} from its active host", Reason: "it has {address} on {link}, and its kernel answers ARP for that",
+		Remedy: "Remove it there with ip addr del, and from the network configuration. " +
+			"If it is for direct server return, run there: sysctl net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2",
+	})
 	NoARP = Define[Detail](Row{
 		Code: "no-arp", Kind: KindDaemon, Severity: Warning,
 		Title: "{host} cannot use ARP or NDP for its virtual IPs", Reason: "{detail}",

@@ -293,3 +293,9 @@ type FormerAddress struct {
 	Alias, MAC string
 	Address    netip.Addr
 }
+
+// AddressCopy is a virtual IP of an alias that another program has put on an interface.
+type AddressCopy struct {
+	Alias, Link string
+	Address     netip.Addr
+}

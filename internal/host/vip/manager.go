@@ -25,6 +25,7 @@ type system interface {
 	Link(name string) (index int, err error)
 	LinkName(index int) string
 	HasLink(index int) bool
+	AnswersForAll(link string) bool
 	Set(all ...timed) []error
 	Remove(a address) error
 	// EndConnections resets the TCP connections of addresses that are removed next, and returns their number.

@@ -47,6 +47,7 @@ type machine struct {
 	changed     func(a address, gone bool)
 	linked      func()
 	down        bool // eth0 has no link
+	ignoresARP  bool
 	start       time.Time
 	announced   []time.Duration  // since start
 	toldAlone   net.HardwareAddr // the latest machine that has got an announcement of its own
@@ -82,6 +83,8 @@ func (*machine) Link(name string) (int, error) {
 	}
 	return 2, nil
 }
+
+func (m *machine) AnswersForAll(string) bool { return !m.ignoresARP }
 
 func (*machine) LinkName(int) string { return "eth0" }
 

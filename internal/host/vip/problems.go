@@ -14,6 +14,7 @@ import (
 // Problems returns the virtual IPs that are missing, cannot be announced, or stay or get packets although they
 // were released. [Manager.Contested] has those that another machine has, too.
 func (m *Manager) Problems() (all []problem.Problem) {
+	all = m.answeredCopies()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var noARP error

@@ -1,0 +1,42 @@
+package vip
+
+import (
+	"os"
+	"slices"
+	"strings"
+
+	"murakumo/internal/core/problem"
+)
+
+// Direct server return needs a copy of the virtual IP on each backend, usually on lo. By default, Linux answers ARP for
+// it on all interfaces, and so takes clients from the active host. It announces nothing, so that host does not notice.
+
+// answeredCopies returns a problem for each such copy of a virtual IP with which another host is active.
+func (m *Manager) answeredCopies() (all []problem.Problem) {
+	if m.Virtual == nil || m.Elsewhere == nil {
+		return nil
+	}
+	view := m.view.present()
+	for _, held := range view.own {
+		ip := held.Addr()
+		if !ip.Is4() || ip.IsLoopback() || !view.virtual.get(ip, m.Virtual) {
+			continue
+		}
+		answersThere := func(a address) bool {
+			return a.link != held.link && a.Addr() != ip && a.Contains(ip) && m.system.AnswersForAll(view.linkName(a.link))
+		}
+		if served := m.Elsewhere(ip); served.Host.IsValid() && slices.ContainsFunc(view.own, answersThere) {
+			all = append(all, problem.VIPAnswered.With(problem.AddressCopy{Alias: served.Alias, Address: ip, Link: view.linkName(held.link)}))
+		}
+	}
+	return all
+}
+
+// AnswersForAll reports whether an interface is known to answer ARP for the addresses of the other ones.
+func (*kernel) AnswersForAll(link string) bool {
+	isOff := func(of string) bool {
+		value, _ := os.ReadFile("/proc/sys/net/ipv4/conf/" + of + "/arp_ignore")
+		return strings.TrimSpace(string(value)) == "0"
+	}
+	return isOff("all") && isOff(link)
+}
