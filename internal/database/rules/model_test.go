@@ -306,6 +306,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			}
 		}
 		m.repeatReplacement()
+		m.repairUnable()
 		if m.settled() || m.failure != "" {
 			return m.failure
 		}

@@ -252,3 +252,21 @@ func (m *model) checkOrders(i int) {
 		m.fail("the promotion of host %d would hold for a later takeover", i)
 	}
 }
+
+// repairUnable is an operator who repairs the host that cannot be promoted, if its attempts have given up
+// a newer promotion and pushed it out of the lineage. That is a limit: see docs/limits.md.
+func (m *model) repairUnable() {
+	if m.unable == nobody {
+		return
+	}
+	lineage := m.topology.Lineage
+	for i := range m.n {
+		if h := &m.hosts[i]; h.isComplete() && h.Log.Timeline() > m.hosts[m.unable].Log.Timeline() {
+			if own := m.servers.History(i, h.Log.Len); own.Timeline < lineage.Loss && own.Timeline <= lineage.Forgotten && !lineage.has(own) {
+				m.logf("%d is repaired", m.unable)
+				m.unable = nobody
+				return
+			}
+		}
+	}
+}

@@ -103,6 +103,7 @@ func TestModelWithFloors(t *testing.T) {
 		22573503609,                           // the only host that may confirm was removed from the table
 		22567632036,                           // a host is two promotions behind, and many more have failed
 		17202117042,                           // a takeover fetches from a promotion that a recovered arbiter has forgotten
+		17198139353,                           // a host that cannot be promoted has given up the newer data of the former primary
 	})
 	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 150, 3000))), skippedHistories(t)
 	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,
