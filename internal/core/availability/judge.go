@@ -27,7 +27,7 @@ type Sight struct {
 	// Occupied has the services for whose virtual IPs a machine answers to a standby that would take over,
 	// or to a tester that does not hear the active host.
 	Occupied map[string]bool
-	// Outside reports that the own host takes no part in the cluster, so it does not know what the others serve.
+	// Outside reports that the own host takes no part in the cluster, or none yet, so it does not know what the others serve.
 	Outside bool
 	// Silent has the last heartbeats of hosts that have just fallen silent.
 	Silent map[netip.Addr]time.Time

@@ -48,10 +48,11 @@ func (c *Commands) Problems(ctx context.Context) []doctor.Finding { return c.Ass
 
 // cluster returns what this host knows of all hosts.
 func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
+	justStarted := !wake.IsClosed(c.Gossip.Admitted()) // first: the table can be complete a moment later
 	v, contacts := c.View(), c.contacts(others)
 	cluster := doctor.Cluster{Services: roster.Services(v, contacts), Port: c.Config().Gossip.Port, Now: time.Now()}
 	cluster.Voting, _ = c.others.voting.Load().([]netip.Addr)
-	cluster.JustStarted = !wake.IsClosed(c.Gossip.Admitted())
+	cluster.JustStarted = justStarted
 	members := roster.Hosts(v, contacts)
 	for _, member := range members {
 		h := doctor.Host{Host: member}

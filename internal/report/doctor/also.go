@@ -12,9 +12,16 @@ import (
 // This file finds what a verdict says after its causes, as "Also".
 
 // possibleCauses returns the findings that may be behind the causes of a state, which began at a time. One is a file that
-// is not in use on their hosts, another one a part that they need. The others count only if no cause says more than that tests fail, or that a host takes over.
+// is not in use on their hosts, another one a part or a backend that they need.
+// The others count only if no cause says more than that tests fail, or that a host takes over.
 func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Finding) {
 	isExplained := slices.ContainsFunc(causes, func(c Finding) bool { return !isSymptom(c.Code) && c.Code != problem.TakingOver.Code })
+	for _, f := range slices.Concat(a.listed, a.quiet) { // a drain with an end is quiet
+		withholds := func(cause Finding) bool { return a.withholdsBackend(f, cause) }
+		if slices.ContainsFunc(causes, withholds) && len(all) < maxCauses {
+			all = append(all, f)
+		}
+	}
 	for _, f := range a.listed {
 		mayBeBehind := func(cause Finding) bool {
 			switch sharesHost := slices.ContainsFunc(f.hosts, cause.IsOn); {
@@ -43,6 +50,9 @@ func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Fin
 func (f Finding) isNeededBy(cause Finding) bool {
 	if cause.Kind == problem.KindListener {
 		return f.Code == problem.Alone.Code
+	}
+	if f.Code == problem.DNSPortLeft.Code {
+		return cause.Code == problem.CheckFails.Code && f.Arguments["service"] == cause.Alias
 	}
 	failsAtDNS := strings.Contains(cause.Arguments["detail"], "dns_check") && (cause.Code == problem.CheckFails.Code || isSymptom(cause.Code))
 	return failsAtDNS && f.Code == problem.NoDNS.Code

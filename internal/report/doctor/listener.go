@@ -206,7 +206,7 @@ func (a Assessment) Shunning(alias string, c roster.Candidate) string {
 		}
 		for _, l := range a.Member(h.Address).Facts.Listeners {
 			i := slices.IndexFunc(l.Backends, func(b Backend) bool { return b.fails() && slices.Contains(c.Addresses, b.Address.Addr()) })
-			if i >= 0 && strings.HasPrefix(l.To, alias+":") {
+			if i >= 0 && l.leadsTo(alias) {
 				return "the listener " + l.Name + " on " + h.Label() + " sends it no clients: " + l.Backends[i].Error
 			}
 		}

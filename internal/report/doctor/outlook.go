@@ -209,6 +209,8 @@ func (a Assessment) Needing(host netip.Addr) (all []Outlook) {
 	for _, s := range a.Services {
 		if o, needs := s.Needs(host, gone); needs {
 			all = append(all, newOutlook(s.Name, o))
+		} else if o, isLast := a.lastBackend(s, host); isLast {
+			all = append(all, o)
 		}
 	}
 	slices.SortFunc(all, func(a, b Outlook) int { return cmp.Compare(a.Service, b.Service) })

@@ -125,6 +125,8 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	of, standing := problem.OfAlias{Alias: s.Name}, x.standings[availability.OfService(s.Name)]
 	blocker := worstFault(impacts, func(e effect) bool { return e.Effect == problem.Blocks })
 	switch {
+	case standing.Vacant && x.JustStarted && !x.isOutside(): // the table lacks the other hosts
+		return Service{Service: s, State: standing.State}
 	case standing.Vacant:
 		starting := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Starting })
 		f := cmp.Or(blocker, x.causeOfOutage(s, standing, obstacles(impacts)))

@@ -51,7 +51,8 @@ func (a Assessment) Own() netip.Addr {
 // judgeSubjects finds the state of each subject, while each problem is still a fault of its own.
 // The subjects that a fault harms are among its effects, so they pass to the fault that explains it.
 func (x *search) judgeSubjects() {
-	sight := availability.Sight{Services: x.Services, Outside: x.isOutside(), Occupied: x.occupied, Untold: map[netip.Addr]bool{}}
+	sight := availability.Sight{Services: x.Services, Occupied: x.occupied, Untold: map[netip.Addr]bool{}}
+	sight.Outside = x.isOutside() || x.JustStarted
 	for _, h := range x.Hosts {
 		sight.Hosts = append(sight.Hosts, h.Host)
 		sight.Untold[h.Address] = h.Untold != nil || h.Own && x.JustStarted // it has not found its problems again yet

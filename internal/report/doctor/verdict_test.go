@@ -52,3 +52,15 @@ func TestResumedServiceIsNotUpYet(t *testing.T) {
 		}
 	}
 }
+
+// A standby that has just started does not know the active host yet.
+func TestStartingStandbyKnowsNoOutage(t *testing.T) {
+	for justStarted, want := range map[bool]availability.State{false: availability.Down, true: availability.Unknown} {
+		s := newStory(t)
+		s.read("service db db-2:unhealthy")
+		s.JustStarted = justStarted
+		if v := Assess(s.Cluster).Verdict(); v.State != want || justStarted == (v.Level == LevelCritical) {
+			t.Errorf("just started: %v; got %s: %s", justStarted, v.Level, v.Text)
+		}
+	}
+}

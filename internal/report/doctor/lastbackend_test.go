@@ -1,0 +1,62 @@
+package doctor
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/cause"
+	"murakumo/internal/core/roster"
+)
+
+// storyWithName has the service api, without an active host.
+func storyWithName(t *testing.T, hosts string) *story {
+	s := newStory(t)
+	s.read("service api " + hosts)
+	api := s.Services[slices.IndexFunc(s.Services, func(s roster.Service) bool { return s.Name == "api" })]
+	for i, host := range api.Candidates {
+		api.Candidates[i].Form, api.Candidates[i].Addresses = roster.Each, []netip.Addr{host.Address}
+	}
+	return s
+}
+
+func TestDrainWithholdsBackend(t *testing.T) {
+	for to, isAdvised := range map[string]bool{"api": true, "shop": false} {
+		s := storyWithName(t, "web-3:drained db-1:active")
+		s.host("web-3").Facts.Holds = []Hold{{Kind: cause.DrainOrder, Until: s.Now.Add(time.Hour)}}
+		s.host("web-2").Facts.Listeners = []Listener{{Name: "front"}}
+		s.read("raise web-2 no-backend listener=front to=" + to)
+		got := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
+		if strings.Contains(got, "run on web-3: mrkmctl undrain") != isAdvised {
+			t.Errorf("with a listener to %s:\n%s", to, got)
+		}
+	}
+}
+
+// TestLastBackend: web-3 and db-1 pass their checks. The gate of web-3 also asks the listener on web-2, a standby of shop.
+func TestLastBackend(t *testing.T) {
+	const own, other = "10.0.0.3:80", "10.0.0.4:80"
+	up := func(at string) Backend { return Backend{Address: netip.MustParseAddrPort(at), Status: "up"} }
+	failing := func(at string) Backend { return Backend{Address: netip.MustParseAddrPort(at), Error: "refused"} }
+	for _, c := range []struct {
+		name, listen string
+		backends     []Backend
+		isNeeded     bool
+	}{
+		{"the other one fails", "10.0.0.2:81", []Backend{up(own), failing(other)}, true},
+		{"after the drain", "10.0.0.2:81", []Backend{failing(other)}, true},
+		{"both work", "10.0.0.2:81", []Backend{up(own), up(other)}, false},
+		{"both fail", "10.0.0.2:81", []Backend{failing(own), failing(other)}, false},
+		{"the other one is a backup", "10.0.0.2:81", []Backend{up(own)}, false},
+		{"at a virtual IP of another host", "10.0.0.100:81", []Backend{failing(other)}, false},
+	} {
+		s := storyWithName(t, "web-3:active db-1:active")
+		s.host("web-2").Facts.Listeners = []Listener{{Name: "front", Listen: netip.MustParseAddrPort(c.listen), To: "api:80", Backends: c.backends}}
+		got := Sentences(Assess(s.Cluster).Needing(s.host("web-3").Address))
+		if slices.Contains(got, "api would have no host that works for the listener front on web-2") != c.isNeeded {
+			t.Errorf("%s: got %q", c.name, got)
+		}
+	}
+}
