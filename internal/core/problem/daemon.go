@@ -73,7 +73,7 @@ var (
 		Code: "vip-answered", Kind: KindContested, Severity: Warning,
 		Title: "{host} can take clients of {alias} from its active host", Reason: "it has {address} on {link}, and its kernel answers ARP for that",
 		Remedy: "Remove it there with ip addr del, and from the network configuration. " +
-			"If it is for direct server return, run there: sysctl net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2",
+			"If it is for direct server return, keep it on lo, and set net.ipv4.conf.all.arp_ignore=1 and arp_announce=2 with sysctl and in /etc/sysctl.d.",
 	})
 	NoARP = Define[Detail](Row{
 		Code: "no-arp", Kind: KindDaemon, Severity: Warning,

@@ -1,6 +1,7 @@
 package vip
 
 import (
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -19,17 +20,25 @@ func (m *Manager) answeredCopies() (all []problem.Problem) {
 	view := m.view.present()
 	for _, held := range view.own {
 		ip := held.Addr()
-		if !ip.Is4() || ip.IsLoopback() || !view.virtual.get(ip, m.Virtual) {
+		if !ip.Is4() || ip.IsLoopback() || !view.virtual.get(ip, m.Virtual) || m.isStaying(ip) {
 			continue
 		}
 		answersThere := func(a address) bool {
-			return a.link != held.link && a.Addr() != ip && a.Contains(ip) && m.system.AnswersForAll(view.linkName(a.link))
+			isItsNetwork := a.Addr() != ip && a.Contains(ip) && view.hasLink(a.link)
+			return isItsNetwork && (a.link == held.link || m.system.AnswersForAll(view.linkName(a.link)))
 		}
 		if served := m.Elsewhere(ip); served.Host.IsValid() && slices.ContainsFunc(view.own, answersThere) {
 			all = append(all, problem.VIPAnswered.With(problem.AddressCopy{Alias: served.Alias, Address: ip, Link: view.linkName(held.link)}))
 		}
 	}
 	return all
+}
+
+// isStaying reports whether an address has the problem vip-stays.
+func (m *Manager) isStaying(ip netip.Addr) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.stay[ip]
 }
 
 // AnswersForAll reports whether an interface is known to answer ARP for the addresses of the other ones.

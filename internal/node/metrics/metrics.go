@@ -121,6 +121,9 @@ func (m *Metrics) begin() {
 }
 
 func (m *Metrics) note(e journal.Entry) {
+	if e.Reason == journal.Unchecked { // nothing has recovered
+		return
+	}
 	switch e.Event {
 	case journal.Healthy, journal.Unhealthy, journal.Active, journal.Inactive:
 		m.transitions.WithLabelValues(m.alias(e.Alias), string(e.Event)).Inc()

@@ -12,35 +12,63 @@ import (
 
 // This file covers a name whose other hosts pass their own checks, and fail a listener that leads to it, as behind a firewall.
 
-// lastBackend returns what becomes of such a name without the only host that may work for that listener.
-func (a Assessment) lastBackend(s Service, host netip.Addr) (o Outlook, isLast bool) {
-	own, isCandidate := s.Candidate(host)
-	if !isCandidate || !own.IsAlive() || own.Broken || s.HasDuty() {
-		return o, false
-	}
+// hostListener is a listener with its host.
+type hostListener struct {
+	Listener
+	host roster.Host
+}
+
+// impairedListeners returns those with a failing backend by the alias that they lead to, without those of hosts that are gone.
+func (a Assessment) impairedListeners(gone []netip.Addr) map[string][]hostListener {
+	all := map[string][]hostListener{}
 	for _, h := range a.Hosts {
-		if h.Address == host || !h.IsAlive() {
+		if !h.IsAlive() || slices.Contains(gone, h.Address) {
 			continue
 		}
 		for _, l := range a.Member(h.Address).Facts.Listeners {
-			if l.leadsTo(s.Name) && l.failsAllBut(own) && !a.isOfStandby(l, h.Address) {
-				o = newOutlook(s.Name, roster.Outlook{Outcome: roster.NoHost})
-				o.Text = fmt.Sprintf("would have no host that works for the listener %s on %s", l.Name, h.Label())
-				return o, true
+			if l.To != "" && slices.ContainsFunc(l.Backends, Backend.fails) && !a.isOfStandby(l, h.Address) {
+				all[l.alias()] = append(all[l.alias()], hostListener{l, h})
 			}
+		}
+	}
+	return all
+}
+
+// lastBackend returns what becomes of such a name without the only host that may work for one of its listeners.
+func (s Service) lastBackend(host netip.Addr, gone []netip.Addr, listeners []hostListener) (o Outlook, isLast bool) {
+	own, _ := s.Candidate(host)
+	if couldServe := own.Serves() || own.IsAlive() && own.Drained && !own.Broken; !couldServe || s.HasDuty() {
+		return o, false
+	}
+	leaving := s.Select(func(c roster.Candidate) bool { return c.Address == host || slices.Contains(gone, c.Address) })
+	for _, l := range listeners {
+		if l.host.Address != host && l.failsAllBut(own, leaving) {
+			o = newOutlook(s.Name, roster.Outlook{Outcome: roster.NoHost})
+			o.Text = fmt.Sprintf("would have no host that works for the listener %s on %s", l.Name, l.host.Label())
+			return o, true
 		}
 	}
 	return o, false
 }
 
-func (l Listener) leadsTo(alias string) bool { return strings.HasPrefix(l.To, alias+":") }
-
-// failsAllBut reports whether a listener has other backends than a host, and just those fail. A drained host is no backend.
-func (l Listener) failsAllBut(c roster.Candidate) bool {
-	isOther := func(b Backend) bool { return !slices.Contains(c.Addresses, b.Address.Addr()) }
-	differs := func(b Backend) bool { return b.fails() != isOther(b) }
-	return l.Omitted == 0 && slices.ContainsFunc(l.Backends, isOther) && !slices.ContainsFunc(l.Backends, differs)
+// alias returns the name in To.
+func (l Listener) alias() string {
+	name, _, _ := strings.Cut(l.To, ":")
+	return name
 }
+
+// failsAllBut reports whether only hosts that are leaving work for a listener, and one of them is not known to fail there.
+// After its drain, it is no backend any more.
+func (l Listener) failsAllBut(one roster.Candidate, leaving []roster.Candidate) bool {
+	return l.Omitted == 0 && !slices.ContainsFunc(l.Backends, func(b Backend) bool {
+		if b.fails() {
+			return b.isOn(one)
+		}
+		return !slices.ContainsFunc(leaving, b.isOn)
+	})
+}
+
+func (b Backend) isOn(c roster.Candidate) bool { return slices.Contains(c.Addresses, b.Address.Addr()) }
 
 // isOfStandby reports whether a listener is for a virtual IP that its host does not have. Backends may accept only the active host.
 func (a Assessment) isOfStandby(l Listener, host netip.Addr) bool {

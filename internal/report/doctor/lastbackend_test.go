@@ -37,7 +37,7 @@ func TestDrainWithholdsBackend(t *testing.T) {
 
 // TestLastBackend: web-3 and db-1 pass their checks. The gate of web-3 also asks the listener on web-2, a standby of shop.
 func TestLastBackend(t *testing.T) {
-	const own, other = "10.0.0.3:80", "10.0.0.4:80"
+	const own, other, unanswering = "10.0.0.3:80", "10.0.0.4:80", "10.0.0.1:80"
 	up := func(at string) Backend { return Backend{Address: netip.MustParseAddrPort(at), Status: "up"} }
 	failing := func(at string) Backend { return Backend{Address: netip.MustParseAddrPort(at), Error: "refused"} }
 	for _, c := range []struct {
@@ -47,12 +47,14 @@ func TestLastBackend(t *testing.T) {
 	}{
 		{"the other one fails", "10.0.0.2:81", []Backend{up(own), failing(other)}, true},
 		{"after the drain", "10.0.0.2:81", []Backend{failing(other)}, true},
+		{"a third one counts as gone", "10.0.0.2:81", []Backend{up(own), failing(other), up(unanswering)}, true},
 		{"both work", "10.0.0.2:81", []Backend{up(own), up(other)}, false},
 		{"both fail", "10.0.0.2:81", []Backend{failing(own), failing(other)}, false},
 		{"the other one is a backup", "10.0.0.2:81", []Backend{up(own)}, false},
 		{"at a virtual IP of another host", "10.0.0.100:81", []Backend{failing(other)}, false},
 	} {
-		s := storyWithName(t, "web-3:active db-1:active")
+		s := storyWithName(t, "web-3:active db-1:active web-1:active")
+		s.host("web-1").Unanswered = true
 		s.host("web-2").Facts.Listeners = []Listener{{Name: "front", Listen: netip.MustParseAddrPort(c.listen), To: "api:80", Backends: c.backends}}
 		got := Sentences(Assess(s.Cluster).Needing(s.host("web-3").Address))
 		if slices.Contains(got, "api would have no host that works for the listener front on web-2") != c.isNeeded {

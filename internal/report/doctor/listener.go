@@ -205,8 +205,8 @@ func (a Assessment) Shunning(alias string, c roster.Candidate) string {
 			continue
 		}
 		for _, l := range a.Member(h.Address).Facts.Listeners {
-			i := slices.IndexFunc(l.Backends, func(b Backend) bool { return b.fails() && slices.Contains(c.Addresses, b.Address.Addr()) })
-			if i >= 0 && l.leadsTo(alias) {
+			i := slices.IndexFunc(l.Backends, func(b Backend) bool { return b.fails() && b.isOn(c) })
+			if i >= 0 && l.alias() == alias {
 				return "the listener " + l.Name + " on " + h.Label() + " sends it no clients: " + l.Backends[i].Error
 			}
 		}

@@ -206,10 +206,11 @@ func (a Assessment) Needing(host netip.Addr) (all []Outlook) {
 			gone = append(gone, h.Address)
 		}
 	}
+	impaired := a.impairedListeners(gone)
 	for _, s := range a.Services {
 		if o, needs := s.Needs(host, gone); needs {
 			all = append(all, newOutlook(s.Name, o))
-		} else if o, isLast := a.lastBackend(s, host); isLast {
+		} else if o, isLast := s.lastBackend(host, gone, impaired[s.Name]); isLast {
 			all = append(all, o)
 		}
 	}

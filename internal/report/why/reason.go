@@ -257,9 +257,10 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 	}
 	switch r.Code {
 	case CheckFailed, CheckChanged, ServerCrashed:
-		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.dropsCheck() && since(journal.Healthy, journal.StillUnhealthy) == e {
+		if e := since(journal.Healthy, journal.Unhealthy, journal.StillUnhealthy); e != nil && e.dropsCheck() {
 			return "The check on " + e.Name + " was removed at " + s.clock(e.Time) + ", while it still failed"
-		} else if e != nil && e.isRecovery() {
+		}
+		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.isRecovery() {
 			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.isRecovery() }
 			resolved := "Resolved at " + s.clock(e.Time)
 			if incidentEnd.Sub(e.Time) > moment { // clients have failed for longer

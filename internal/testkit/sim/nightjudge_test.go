@@ -138,7 +138,7 @@ func (n *night) judgeStatus() {
 		n.wrong("no client is served")
 	case mustShow && n.canAllTell(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
 		n.wrong("no client is served, and all hosts can tell")
-	case cannotTest && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
+	case cannotTest && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
 	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
 		n.wrong("all clients are served")
 	case state.IsHarm() && !v.Since.IsZero() && n.failedAlways(now.Add(-repairShows), now) && !n.isNewlyActive(time.Second/2):
@@ -155,7 +155,7 @@ func (n *night) judgeStatus() {
 		if strings.Contains(c.Cause, "is dead") && slices.ContainsFunc(n.faults, hasJustStarted) {
 			continue // see "dead" in docs/limits.md
 		}
-		if n.isOfName && len(n.Hosts) == 2 && n.hasJustReturned() {
+		if n.isOfName && c.Kind == problem.KindDead && len(n.Hosts) == 2 && n.hasJustReturned() {
 			continue // a host that was cut off misses the other one until gossip finds it
 		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
@@ -243,7 +243,7 @@ func (n *night) judgeUptime(past why.History) {
 			return covers(p.From, p.To) && (p.State == availability.Down || mayBeUnsure)
 		})
 		isTold = isTold || mayBeUnsure && len(past.Uptimes) == 0 // all of the time is unknown
-		isTold = isTold || n.isUnseenByGossip(at)
+		isTold = isTold || n.isUnseenByGossip(at, past)
 		for _, u := range past.Uptimes {
 			isTold = isTold || mayBeUnsure && slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return covers(g.From, g.To) })
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
@@ -49,11 +50,18 @@ func (n *night) outcomeOfName() outcome {
 	return clientServed
 }
 
-// isUnseenByGossip reports whether a time is in a silence that gossip may not have found yet. The hosts of a name have no heartbeats.
-func (n *night) isUnseenByGossip(at time.Time) bool {
+// isUnseenByGossip reports whether a time is in a silence that gossip may not have found yet: the hosts of a name have
+// no heartbeats. If it has gone on, the history has to have a doubt about it.
+func (n *night) isUnseenByGossip(at time.Time, past why.History) bool {
 	return n.isOfName && slices.ContainsFunc(n.faults, func(f *nightFault) bool {
-		isSilence := slices.Contains(silences, f.trouble)
-		return isSilence && !at.Before(f.from) && at.Before(cmp.Or(f.to, time.Now())) && at.Sub(f.from) < gossipMisses
+		isHit := func(h *sim.Host) bool { return n.hits(f, h) }
+		end := cmp.Or(f.to, past.Until)
+		doubts := func(in why.Incident) bool {
+			return in.Unsure && in.Begin.Before(end) && cmp.Or(in.End, past.Until).After(f.from)
+		}
+		isSilence := slices.Contains(silences, f.trouble) && slices.ContainsFunc(n.candidates, isHit)
+		isEarly := !at.Before(f.from) && at.Before(end) && at.Sub(f.from) < gossipMisses
+		return isSilence && isEarly && (end.Sub(f.from) < gossipMisses || slices.ContainsFunc(past.Incidents, doubts))
 	})
 }
 
