@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -166,10 +167,10 @@ func (cv *configValidator) keyMismatch(certificate, key string) problem.Faults {
 	return tlsKeyMismatch.With(keyPair{Certificate: certificate, Key: key})
 }
 
-// lost returns the error of a statement if the server stops or does not respond, and nil if it has
+// lost returns the error of a statement if the server stops or does not respond, or the time is over, and nil if it has
 // refused the statement.
 func (c *session) lost(err error) error {
-	if c.conn.IsClosed() {
+	if _, isRefusal := errors.AsType[statementError](err); !isRefusal || c.conn.IsClosed() {
 		return err
 	}
 	return nil

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"os"
@@ -227,5 +228,12 @@ func TestNewDisk(t *testing.T) {
 	_, err = s.install.run(t.Context(), "pg_basebackup", "-D", filepath.Join(s.install.config, "copy"), "-c", "fast", "-X", "none", "-N", "-h", p.sockets, "-p", p.port)
 	if err := errors.Join(err, s.Ready(t.Context())); err != nil {
 		t.Error(err)
+	}
+}
+
+// A statement that is too late to be sent leaves its connection open. It says nothing about a file.
+func TestLateStatementIsNoRefusal(t *testing.T) {
+	if new(session).lost(context.DeadlineExceeded) == nil {
+		t.Error("a timeout counts as a refusal")
 	}
 }
