@@ -97,7 +97,7 @@ var incidents = []incident{
 		}, alias: "ledger", silent: "server-01",
 		page:   "server-01 is dead … Check that the host and its daemon run",
 		why:    "ledger has been active on server-02 … because server-01 was silent … server-01 is dead",
-		doctor: "server-01 is dead: no response to ARP either … Look at the machine, its power and its network",
+		doctor: "server-01 is dead or cut off: no response to ARP either … Look at the machine, its power and its network",
 	},
 	{
 		name: "forgotten freeze", cause: func(t *testing.T, n *night) func() {

@@ -89,7 +89,7 @@ var (
 	})
 	DeadMachine = Define[Silence](Row{
 		Code: "dead-machine", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true, Alert: "MurakumoNodeLost",
-		Title: "{host} is dead", Reason: "no response to ARP either",
+		Title: "{host} is dead or cut off", Reason: "no response to ARP either",
 		Remedy: "Look at the machine, its power and its network." + forget,
 	})
 	DeadDaemon = Define[Silence](Row{

@@ -18,10 +18,11 @@ func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Fin
 	isExplained := slices.ContainsFunc(causes, func(c Finding) bool { return !isSymptom(c.Code) && c.Code != problem.TakingOver.Code })
 	for _, f := range slices.Concat(a.listed, a.quiet) { // a drain with an end is quiet
 		withholds := func(cause Finding) bool { return a.withholdsBackend(f, cause) }
-		if slices.ContainsFunc(causes, withholds) && len(all) < maxCauses {
+		if slices.ContainsFunc(causes, withholds) && !(Verdict{Causes: causes}).Tells(f) && len(all) < maxCauses {
 			all = append(all, f)
 		}
 	}
+	withheld := slices.Clone(all)
 	for _, f := range a.listed {
 		mayBeBehind := func(cause Finding) bool {
 			switch sharesHost := slices.ContainsFunc(f.hosts, cause.IsOn); {
@@ -37,7 +38,7 @@ func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Fin
 				return sharesHost && isSymptom(cause.Code) && a.isWarningBeside(f, cause)
 			}
 		}
-		told := Verdict{Causes: causes}
+		told := Verdict{Causes: causes, Also: withheld}
 		if slices.ContainsFunc(causes, mayBeBehind) && !told.Tells(f) && len(all) < maxCauses {
 			all = append(all, f)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -79,12 +80,16 @@ func (a Assessment) isOfStandby(l Listener, host netip.Addr) bool {
 	})
 }
 
-// withholdsBackend reports whether a finding is the drain of a host that could be the backend which a listener lacks.
-func (a Assessment) withholdsBackend(drain, lack Finding) bool {
-	if drain.Code != problem.Drained.Code || lack.Code != problem.NoBackend.Code {
+// withholdsBackend reports whether a finding is the drain or the absence of a host that could be the backend which a listener lacks.
+func (a Assessment) withholdsBackend(f, lack Finding) bool {
+	isDrain := f.Code == problem.Drained.Code
+	isAbsence := f.Code == problem.DrainedAway.Code || f.Kind == problem.KindStopped || f.Kind == problem.KindDead
+	if !isDrain && !isAbsence || lack.Code != problem.NoBackend.Code {
 		return false
 	}
 	s, _ := a.Service(lack.Arguments["to"])
-	isWithheld := func(c roster.Candidate) bool { return drain.IsOn(c.Address) && c.Drained && !c.Broken && !c.Serves() }
-	return !s.HasDuty() && (drain.Alias == "" || drain.Alias == s.Name) && slices.ContainsFunc(s.Candidates, isWithheld)
+	isWithheld := func(c roster.Candidate) bool {
+		return f.IsOn(c.Address) && (isDrain && c.Drained && !c.Broken && !c.Serves() || isAbsence && !c.IsAlive())
+	}
+	return s.State == availability.Up && !s.HasDuty() && (f.Alias == "" || f.Alias == s.Name) && slices.ContainsFunc(s.Candidates, isWithheld)
 }

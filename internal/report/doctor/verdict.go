@@ -61,6 +61,9 @@ func (a Assessment) Verdict() Verdict {
 		}
 	}
 	worst := a.listed[0]
+	if doubt, found := a.doubtAboutService(); found && worst.Severity() == problem.Info {
+		return Verdict{Level: LevelUnknown, Text: doubt.Title + "; " + worst.Title + others(a.listed), Next: "mrkmctl why"}
+	}
 	v := Verdict{Level: Level(worst.Severity().String()), Text: worst.Title + others(a.listed), Next: "mrkmctl why"}
 	if v.Level == LevelInfo && len(a.Services) > 0 && !slices.ContainsFunc(a.findings, func(f Finding) bool { return f.Unknown }) &&
 		a.Services[0].State == availability.Up {
@@ -70,6 +73,15 @@ func (a Assessment) Verdict() Verdict {
 		v.Next += " " + string(shell.Word(worst.Alias))
 	}
 	return v
+}
+
+// doubtAboutService returns what is not known, if the state of a service is unknown. No information may hide that.
+func (a Assessment) doubtAboutService() (doubt Finding, found bool) {
+	i := slices.IndexFunc(a.listed, func(f Finding) bool { return f.Unknown })
+	if i <= 0 || !slices.ContainsFunc(a.Services, func(s Service) bool { return s.State == availability.Unknown }) {
+		return doubt, false
+	}
+	return a.listed[i], true
 }
 
 // verdictWithoutProblems is ok, unless only the primary of a database has its newest commits, or a

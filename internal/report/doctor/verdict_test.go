@@ -55,11 +55,13 @@ func TestResumedServiceIsNotUpYet(t *testing.T) {
 
 // A standby that has just started does not know the active host yet.
 func TestStartingStandbyKnowsNoOutage(t *testing.T) {
-	for justStarted, want := range map[bool]availability.State{false: availability.Down, true: availability.Unknown} {
+	for justStarted, want := range map[bool]Level{false: LevelCritical, true: LevelUnknown} {
 		s := newStory(t)
+		s.Services = nil
 		s.read("service db db-2:unhealthy")
+		s.read("raise db-2 check-fails alias=db")
 		s.JustStarted = justStarted
-		if v := Assess(s.Cluster).Verdict(); v.State != want || justStarted == (v.Level == LevelCritical) {
+		if v := Assess(s.Cluster).Verdict(); v.Level != want {
 			t.Errorf("just started: %v; got %s: %s", justStarted, v.Level, v.Text)
 		}
 	}
