@@ -31,7 +31,7 @@ func (s *story) addFailedTests(t *tenure) {
 func (s *story) addCutsOfName() {
 	for _, t := range selected(s.tenures, func(t *tenure) bool { return s.dutiless && !t.seen }) {
 		for _, cut := range s.cuts(t.node, t.span) {
-			if t.to.Before(cut.from.Add(unnoticedByGossip)) || s.hasCutAt(t.node, cut.from.Add(cutShows)) || s.hadCompany(cut) {
+			if t.to.Before(cut.from.Add(unnoticedByGossip)) || s.hasCutAt(t.node, cut.from.Add(cutShows)) || !s.isMissedByAll(cut) {
 				continue
 			}
 			why := Reason{Code: Unheard, Node: t.node, Other: cut.by}
@@ -41,6 +41,18 @@ func (s *story) addCutsOfName() {
 			t.lapses = append(t.lapses, &lapse{cut.span, why})
 		}
 	}
+}
+
+// isMissedByAll reports whether each other daemon that ran has missed the host of a cut. After a short split,
+// gossip has recorded too few silences to show who had company.
+func (t *timeline) isMissedByAll(cut *miss) bool {
+	isThen := func(m *miss) bool { return m.touches(cut.span) && m.from.Sub(cut.from) < estimateLags }
+	for host := range t.runs {
+		if host != cut.node && t.ran(host, cut.span) && !slices.ContainsFunc(t.paths[path{host, cut.node}], isThen) {
+			return false
+		}
+	}
+	return !t.hadCompany(cut)
 }
 
 // whyTestsFailed returns the reason of such a lapse. If tests have passed in that silence, it does not explain their failure.

@@ -155,8 +155,11 @@ func (n *night) judgeStatus() {
 		if strings.Contains(c.Cause, "is dead") && slices.ContainsFunc(n.faults, hasJustStarted) {
 			continue // see "dead" in docs/limits.md
 		}
-		if n.isOfName && c.Kind == problem.KindDead && len(n.Hosts) == 2 && n.hasJustReturned() {
-			continue // a host that was cut off misses the other one until gossip finds it
+		wasJustCutOff := func(f *nightFault) bool {
+			return n.hits(f, h) && now.Sub(f.to) < inexact && slices.Contains(silences, f.trouble)
+		}
+		if n.isOfName && c.Kind == problem.KindDead && slices.ContainsFunc(n.faults, wasJustCutOff) {
+			continue // it misses other hosts until gossip finds them: see docs/limits.md
 		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
 			n.wrong("this cause is invented: %s", c.Cause)
