@@ -22,7 +22,7 @@ const (
 	// testInterval is the time between two tests. One poll begins a test, and the next one gets its result.
 	testInterval = time.Second
 	pollInterval = testInterval / 2
-	// pollTimeout is how long a poll is repeated, and holds up the next one.
+	// pollTimeout is how long a poll is repeated, and holds up the next one to that tester.
 	pollTimeout = testInterval - pollInterval/4
 	// lateReplies is how long a reply may take, as behind a saturated link.
 	lateReplies = 10 * testInterval
@@ -178,7 +178,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		if begin || !now.Before(due) { // a round in between does not delay the next test
 			due = now.Add(pollInterval)
 		}
-		o.pollAll(ctx, &polling, plan, begin)
+		o.pollAll(ctx, &polling, plan, begin, due)
 		var next <-chan time.Time
 		if o.judge() {
 			next = time.After(time.Until(due))

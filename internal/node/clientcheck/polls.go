@@ -16,12 +16,13 @@ type polls struct {
 	silent  sync.Map // the addresses of testers whose last reply has not come in time
 }
 
-// pollAll polls all testers at once. It does not wait for a silent one, which would delay the
-// results of the others and their next tests.
-func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]map[string]question, begin bool) {
-	ended, awaited := make(chan struct{}), 0
+// pollAll polls all testers at once. It does not wait for a silent one, nor for any beyond the next round:
+// that would delay the results of the others and their next tests.
+func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]map[string]question, begin bool, nextRound time.Time) {
+	ended, awaited := make(chan struct{}, len(plan)), 0
 	for tester, questions := range plan {
 		if _, isBusy := all.busy.LoadOrStore(tester, true); isBusy {
+			all.silent.Store(tester, true)
 			continue
 		}
 		_, wasSilent := all.silent.LoadAndDelete(tester)
@@ -40,18 +41,20 @@ func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]
 			}
 		})
 	}
-	o.awaitReplies(ended, awaited)
+	o.awaitReplies(ended, awaited, nextRound)
 }
 
-// awaitReplies waits for the end of some polls. If one is late, the replies so far are judged meanwhile.
-func (o *Observer) awaitReplies(ended <-chan struct{}, count int) {
-	late := time.After(promptReplies)
+// awaitReplies waits for the end of some polls, until a time at most. If one is late, the replies so far are judged meanwhile.
+func (o *Observer) awaitReplies(ended <-chan struct{}, count int, until time.Time) {
+	late, over := time.After(promptReplies), time.After(time.Until(until))
 	for count > 0 {
 		select {
 		case <-ended:
 			count--
 		case <-late:
 			o.judge()
+		case <-over:
+			return
 		}
 	}
 }

@@ -187,11 +187,13 @@ func (s *series) next(id seriesID) *series {
 }
 
 // nextDelay returns how long the next test waits after its poll. At a fixed beat, the tests can get the same backend
-// of a round robin each time, and never the one that fails. The first test does not wait, and failures keep their beat.
+// of a round robin each time, and never the one that fails. The first test does not wait, nor one after a failure:
+// so any fault of two intervals gets two tests.
 func (s *series) nextDelay() time.Duration {
-	if !s.latest.IsZero() && s.err == nil {
-		s.delay = (s.delay + delayStep) % maxDelay
+	if s.latest.IsZero() || s.err != nil {
+		return 0
 	}
+	s.delay = (s.delay + delayStep) % maxDelay
 	return s.delay
 }
 
