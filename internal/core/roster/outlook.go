@@ -22,6 +22,8 @@ type Outlook struct {
 	Uncounted bool
 	// ActiveStays reports that the active host is not among the lost ones. It may serve nobody, but their loss moves nothing.
 	ActiveStays bool
+	// Listener would have no backend that works, although other hosts pass their own checks; nil: there is no such listener.
+	Listener *Listener
 }
 
 // Outcome is whether a service keeps an active host, and why not.
@@ -192,6 +194,9 @@ func (s Service) Needs(host netip.Addr, gone []netip.Addr) (Outlook, bool) {
 		return o, false
 	case o.WritesWait:
 		return o, !own.Asynchronous
+	}
+	if l, found := s.listenerNeeding(own, gone); found && o.Survives() {
+		return Outlook{Outcome: NoHost, Listener: &l}, true
 	}
 	return o, !o.Survives() && slices.ContainsFunc(s.Candidates, mayStandIn)
 }

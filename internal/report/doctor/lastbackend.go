@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -11,62 +10,41 @@ import (
 	"murakumo/internal/core/roster"
 )
 
-// This file covers a name whose other hosts pass their own checks, and fail a listener that leads to it, as behind a firewall.
+// This file relates the backends of a listener to the hosts of the service that it leads to.
 
-// hostListener is a listener with its host.
-type hostListener struct {
-	Listener
-	host roster.Host
-}
-
-// impairedListeners returns those with a failing backend by the alias that they lead to, without those of hosts that are gone.
-func (a Assessment) impairedListeners(gone []netip.Addr) map[string][]hostListener {
-	all := map[string][]hostListener{}
+// impairedListeners returns [roster.Service.Impaired] of each service.
+func (a Assessment) impairedListeners() map[string][]roster.Listener {
+	all := map[string][]roster.Listener{}
 	for _, h := range a.Hosts {
-		if !h.IsAlive() || slices.Contains(gone, h.Address) {
+		if !h.IsAlive() {
 			continue
 		}
 		for _, l := range a.Member(h.Address).Facts.Listeners {
-			if l.To != "" && slices.ContainsFunc(l.Backends, Backend.fails) && !a.isOfStandby(l, h.Address) {
-				all[l.alias()] = append(all[l.alias()], hostListener{l, h})
+			if l.To != "" && l.Omitted == 0 && slices.ContainsFunc(l.Backends, Backend.fails) && !a.isOfStandby(l, h.Address) {
+				all[l.alias()] = append(all[l.alias()], l.on(h))
 			}
 		}
 	}
 	return all
 }
 
-// lastBackend returns what becomes of such a name without the only host that may work for one of its listeners.
-func (s Service) lastBackend(host netip.Addr, gone []netip.Addr, listeners []hostListener) (o Outlook, isLast bool) {
-	own, _ := s.Candidate(host)
-	if couldServe := own.Serves() || own.IsAlive() && own.Drained && !own.Broken; !couldServe || s.HasDuty() {
-		return o, false
-	}
-	leaving := s.Select(func(c roster.Candidate) bool { return c.Address == host || slices.Contains(gone, c.Address) })
-	for _, l := range listeners {
-		if l.host.Address != host && l.failsAllBut(own, leaving) {
-			o = newOutlook(s.Name, roster.Outlook{Outcome: roster.NoHost})
-			o.Text = fmt.Sprintf("would have no host that works for the listener %s on %s", l.Name, l.host.Label())
-			return o, true
+// on returns the listener of a host as package roster has it.
+func (l Listener) on(host roster.Host) roster.Listener {
+	listener := roster.Listener{Name: l.Name, Host: host}
+	for _, b := range l.Backends {
+		if b.fails() {
+			listener.Failing = append(listener.Failing, b.Address.Addr())
+		} else {
+			listener.Working = append(listener.Working, b.Address.Addr())
 		}
 	}
-	return o, false
+	return listener
 }
 
 // alias returns the name in To.
 func (l Listener) alias() string {
 	name, _, _ := strings.Cut(l.To, ":")
 	return name
-}
-
-// failsAllBut reports whether only hosts that are leaving work for a listener, and one of them is not known to fail there.
-// After its drain, it is no backend any more.
-func (l Listener) failsAllBut(one roster.Candidate, leaving []roster.Candidate) bool {
-	return l.Omitted == 0 && !slices.ContainsFunc(l.Backends, func(b Backend) bool {
-		if b.fails() {
-			return b.isOn(one)
-		}
-		return !slices.ContainsFunc(leaving, b.isOn)
-	})
 }
 
 func (b Backend) isOn(c roster.Candidate) bool { return slices.Contains(c.Addresses, b.Address.Addr()) }

@@ -11,9 +11,12 @@ import (
 	"murakumo/internal/core/roster"
 )
 
-// storyWithName has the service api, without an active host.
-func storyWithName(t *testing.T, hosts string) *story {
+// storyWithName has the service api, without an active host. It follows some other lines.
+func storyWithName(t *testing.T, hosts string, before ...string) *story {
 	s := newStory(t)
+	for _, line := range before {
+		s.read(line)
+	}
 	s.read("service api " + hosts)
 	api := s.Services[slices.IndexFunc(s.Services, func(s roster.Service) bool { return s.Name == "api" })]
 	for i, host := range api.Candidates {
@@ -30,6 +33,18 @@ func TestDrainWithholdsBackend(t *testing.T) {
 		s.read("raise web-2 no-backend listener=front to=" + to)
 		got := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
 		if strings.Contains(got, "run on web-3: mrkmctl undrain") != isAdvised {
+			t.Errorf("with a listener to %s:\n%s", to, got)
+		}
+	}
+}
+
+func TestAbsenceWithholdsBackend(t *testing.T) {
+	for to, isNamed := range map[string]bool{"api": true, "shop": false} {
+		s := storyWithName(t, "web-3:active db-1:active", "stopped web-3")
+		s.host("web-2").Facts.Listeners = []Listener{{Name: "front"}}
+		s.read("raise web-2 no-backend listener=front to=" + to)
+		got := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
+		if strings.Contains(got, "Also: the daemon was stopped on web-3") != isNamed {
 			t.Errorf("with a listener to %s:\n%s", to, got)
 		}
 	}

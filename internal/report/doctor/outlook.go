@@ -206,12 +206,11 @@ func (a Assessment) Needing(host netip.Addr) (all []Outlook) {
 			gone = append(gone, h.Address)
 		}
 	}
-	impaired := a.impairedListeners(gone)
+	impaired := a.impairedListeners()
 	for _, s := range a.Services {
+		s.Impaired = impaired[s.Name]
 		if o, needs := s.Needs(host, gone); needs {
 			all = append(all, newOutlook(s.Name, o))
-		} else if o, isLast := s.lastBackend(host, gone, impaired[s.Name]); isLast {
-			all = append(all, o)
 		}
 	}
 	slices.SortFunc(all, func(a, b Outlook) int { return cmp.Compare(a.Service, b.Service) })
