@@ -156,6 +156,22 @@ func TestNewAddressIsNoRecovery(t *testing.T) {
 	})
 }
 
+// TestNewHostOfAlias: it ends an outage at once, unless a host that fails here is still healthy by its own check.
+func TestNewHostOfAlias(t *testing.T) {
+	for _, failedOneStays := range []bool{true, false} {
+		s, hosts := newService(config.Proxy{Name: "api", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil), endpoints(1, 1)
+		s.pool.Update(hosts[:1])
+		s.failed(s.pool.Backends()[0], time.Now(), errors.New("refused"))
+		if !failedOneStays {
+			hosts = hosts[1:]
+		}
+		s.pool.Update(hosts)
+		if goesOn := !s.pool.OutSince().IsZero(); goesOn != failedOneStays {
+			t.Errorf("the failed host stays: %t; the outage goes on: %t", failedOneStays, goesOn)
+		}
+	}
+}
+
 // TestHealthyAgainEndsPause: a backend that was away for long is probed as soon as its check passes.
 func TestHealthyAgainEndsPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -147,6 +147,11 @@ func (p *Pool) Update(endpoints []Endpoint) {
 	defer p.arrange()
 	p.forgetRecovered() // a trial may have ended
 	isOut := !p.hasUp() && slices.ContainsFunc(p.backends, func(b *Backend) bool { return b.ejected || b.unhealthy || b.isOnTrial() })
+	// The hosts of an alias check themselves. That proves nothing while one of them passes, and fails here.
+	failsAndStays := func(b *Backend) bool {
+		return b.ejected && slices.ContainsFunc(endpoints, func(t Endpoint) bool { return t.Addr == b.Addr && t.Holder == b.holder })
+	}
+	doubtsAlias := isOut && slices.ContainsFunc(p.backends, failsAndStays)
 	next := make([]*Backend, 0, len(endpoints))
 	for _, t := range endpoints {
 		if slices.ContainsFunc(next, func(b *Backend) bool { return b.Addr == t.Addr }) {
@@ -157,7 +162,7 @@ func (p *Pool) Update(endpoints []Endpoint) {
 		b := &Backend{Addr: t.Addr}
 		if i >= 0 {
 			b = p.backends[i]
-		} else if isOut && t.Name != "" { // another address of a name ends no outage before it has answered
+		} else if isOut && t.Name != "" || doubtsAlias { // another address of a name ends no outage before it has answered
 			b.readmittedAt, b.why = time.Now(), errUntried
 		}
 		if i >= 0 && b.weight != t.Weight {
