@@ -33,8 +33,11 @@ var file = regexp.MustCompile(`(?:^|[\s"'(\[])(/(?:etc|var|run|usr|srv|opt|mnt|d
 // A line has at most maxFiles, each of up to maxPath bytes. Reasons are sent to other hosts.
 const maxFiles, maxPath = 2, 100
 
-// In returns the files that a line names, and then its error of the system.
+// In returns the files that a line names, and then its error of the system. A line about a request has none: its client has chosen the path.
 func In(line string) (all []string) {
+	if strings.Contains(line, " HTTP/") {
+		return nil
+	}
 	for _, match := range file.FindAllStringSubmatch(line, -1) {
 		if path := match[1]; len(all) < maxFiles && len(path) <= maxPath && !slices.Contains(all, path) {
 			all = append(all, path)
