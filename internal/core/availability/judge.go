@@ -20,7 +20,7 @@ type Sight struct {
 	ResolverOf map[netip.Addr][]string
 	// Problems have their hosts. One without a host is about all hosts of its alias.
 	Problems []problem.Problem
-	// Hosts are all members. They matter only if a host of a service is silent or deaf, or the packets of a host do not arrive.
+	// Hosts are all members. They matter only if a service is occupied, one of its hosts is silent or deaf, or the packets of a host do not arrive.
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
@@ -258,17 +258,15 @@ func (j judge) reachedEarly(s roster.Service) []roster.Candidate {
 func (j judge) vacant(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	standing := Standing{Subject: subject, State: Down, Vacant: true, Causes: j.harms[subject]}
-	if j.Outside || j.isBlind(s) {
+	standing.OutOfTouch = j.mayBeServedUnheard(s)
+	if j.Outside || j.isBlind(s) || standing.OutOfTouch {
 		standing.State = Unknown
 	}
 	for _, c := range s.Select(roster.Candidate.HasDuty) { // it hears of no standby, so it keeps the service
 		standing.Causes = slices.Concat(standing.Causes, j.deaf[c.Address])
 	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
-		if j.Occupied[s.Name] && c.Healthy && s.IsLastActive(c) { // perhaps only its gossip or its daemon has failed
-			standing.OutOfTouch = true
-		}
-		if j.isolated || standing.OutOfTouch {
+		if j.isolated {
 			standing.State = Unknown
 		}
 		if since := j.Silent[c.Address]; c.Role == roster.Active && since.After(standing.Since) {
@@ -278,6 +276,16 @@ func (j judge) vacant(s roster.Service) Standing {
 		}
 	}
 	return standing
+}
+
+// mayBeServedUnheard reports whether the machine that answers for a virtual IP can be a host of which only
+// the gossip or the daemon has failed. It can have taken over since, unless that needs a lease.
+func (j judge) mayBeServedUnheard(s roster.Service) bool {
+	mayHaveIt := func(h roster.Host) bool { return h.Unmet && !h.IsGone() }
+	mayServe := func(c roster.Candidate) bool {
+		return c.IsSilent() && c.Healthy && (s.IsLastActive(c) || !s.IsExclusive())
+	}
+	return j.Occupied[s.Name] && (slices.ContainsFunc(j.Hosts, mayHaveIt) || slices.ContainsFunc(s.Candidates, mayServe))
 }
 
 // isBlind reports whether the host that looks cannot know if another one serves: it has lost the link

@@ -94,7 +94,8 @@ func TestJudge(t *testing.T) {
 		"a host still replies":        {Sight{Services: pair, Hosts: three, Untold: map[netip.Addr]bool{b: true}, Problems: mute}, service, Up},
 		"one host is deaf, one off":   {Sight{Services: pair, Hosts: alone, Problems: mute[:1]}, service, Up},
 		"silent, and its VIP answers": {Sight{Services: orphan, Occupied: occupied}, service, Unknown},
-		"a stranger has the VIP":      {Sight{Services: web(as(own, roster.Standby), as(dead(b), roster.Standby)), Occupied: occupied}, service, Down},
+		"a stranger has the VIP":      {Sight{Services: web(as(own, roster.Standby)), Occupied: occupied}, service, Down},
+		"or a silent standby":         {Sight{Services: web(as(own, roster.Standby), as(dead(b), roster.Standby)), Occupied: occupied}, service, Unknown},
 
 		"resolver at the VIP":       {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},
 		"no resolver at the VIP":    {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noDNS.At(a)}}, service, Degraded},

@@ -25,6 +25,8 @@ type Host struct {
 	AllDrained bool
 	// Replaced reports that it is away, and a living host has its name, as the same machine with a new address does.
 	Replaced bool
+	// Unmet reports that this daemon has never got its records, so it can have any service.
+	Unmet bool
 }
 
 // Contact is what heartbeats and questions show better than the table. The zero value is nothing.
@@ -72,7 +74,7 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	if h.Own {
 		h.Status = catalog.Alive
 	}
-	if m.Set != nil {
+	if h.Unmet = m.Set == nil; !h.Unmet {
 		h.Name = m.Set.HostName()
 		h.AllDrained = slices.ContainsFunc(originsOf(v, h), func(e catalog.Entry) bool { return e.Drained })
 		h.Replaced = h.Status != catalog.Alive && slices.ContainsFunc(v.Name(h.Name).Entries(), func(e catalog.Entry) bool {

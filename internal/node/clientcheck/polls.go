@@ -46,7 +46,8 @@ func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]
 
 // awaitReplies waits for the end of some polls, until a time at most. If one is late, the replies so far are judged meanwhile.
 func (o *Observer) awaitReplies(ended <-chan struct{}, count int, until time.Time) {
-	late, over := time.After(promptReplies), time.After(time.Until(until))
+	late := time.After(promptReplies)
+	over := time.After(time.Until(until))
 	for count > 0 {
 		select {
 		case <-ended:

@@ -154,7 +154,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		}
 	}
 	hasSilentHost := func(s roster.Service) bool { return slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent) }
-	if slices.ContainsFunc(sight.Services, hasSilentHost) || slices.ContainsFunc(sight.Problems, isOutbound) {
+	if len(sight.Occupied) > 0 || slices.ContainsFunc(sight.Services, hasSilentHost) || slices.ContainsFunc(sight.Problems, isOutbound) {
 		sight.Hosts = roster.Hosts(c.View(), nil)
 	}
 	sight.Silent = c.lastHeartbeats(sight)

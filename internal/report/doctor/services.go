@@ -133,6 +133,10 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		if f != nil && f.isAftermath() {
 			f = behindAftermath(f, starting, impacts)
 		}
+		vacant := Service{Service: s, State: standing.State, Vacant: true, OutOfTouch: standing.OutOfTouch}
+		if f == nil && standing.OutOfTouch { // the problems below would call it down
+			return vacant
+		}
 		if f != nil {
 			f.down = append(f.down, s.Name)
 			f.unheard = f.unheard || standing.State == availability.Unknown
@@ -142,7 +146,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 			x.add(problem.ServiceDown.With(of))
 		}
 		cmp.Or(f, x.found[len(x.found)-1]).harm(standing.Subject)
-		return Service{Service: s, State: standing.State, Vacant: true, OutOfTouch: standing.OutOfTouch}
+		return vacant
 	case standing.Unfinished:
 		for _, f := range faultsOf(impacts) {
 			if f.isWork() || f.Code == problem.TakeoverFailed.Code {

@@ -93,7 +93,7 @@ type noted struct {
 	lastUp  time.Time // when a look has last found that it has become up
 	// backTo is how far an outage that follows it can reach back: see [States.date].
 	backTo time.Time
-	// interrupted is the outage that a degraded time has followed.
+	// interrupted is the outage that a degraded time has followed, or the reverse.
 	interrupted availability.Period
 	harmed      bool // a problem of this host has caused that state, at least for a while
 	// afterService, orEarlier: see [availability.Period].
@@ -157,6 +157,9 @@ func (s *States) Update(look Look) []Entry {
 			s.noteEnd(c.Subject, before, look.Time)
 			before.since, before.harmed, before.afterService = look.Time, c.code != "", look.ServedHere[c.Name]
 			before.orEarlier, before.unnoticed = true, 0 // that service may have been too short for clients
+		}
+		if before.state.IsHarm() && s.meetsRival(c.Subject, look) { // that one may have served until now
+			before.unnoticed = look.Time.Sub(before.since).Seconds()
 		}
 		goesOn := isOld && before.differsAtMostInManner(c.condition)
 		if goesOn && !before.isOutdatedBy(c.manner, look.Time) {
@@ -284,20 +287,30 @@ func (s *States) Clone() *States {
 }
 
 // bridge lets an outage go on if it was degraded only for a moment, as while a backup was tried in vain.
+// A degraded time goes on after a short outage in the same way.
 func (n *noted) bridge(before noted) {
-	switch outage := before.interrupted; {
-	case before.state == availability.Down && n.state == availability.Degraded:
-		n.interrupted = availability.Period{From: before.since, To: n.changed, OrEarlier: before.orEarlier, Unnoticed: before.unnoticed}
-	case n.state == availability.Down && !n.afterService && n.changed.Sub(outage.To) < time.Second:
-		n.since, n.orEarlier, n.unnoticed = outage.From, outage.OrEarlier, outage.Unnoticed
+	if !before.state.IsHarm() || !n.state.IsHarm() {
+		return
 	}
+	n.interrupted = availability.Period{From: before.since, To: n.changed, OrEarlier: before.orEarlier, Unnoticed: before.unnoticed}
+	longest := time.Second
+	if n.state == availability.Degraded {
+		longest = availability.HandOver
+	}
+	if earlier := before.interrupted; !n.afterService && n.changed.Sub(earlier.To) < longest {
+		n.since, n.orEarlier, n.unnoticed = earlier.From, earlier.OrEarlier, earlier.Unnoticed
+	}
+}
+
+// meetsRival reports whether another host seems to begin a service that stays here, as at the end of a split.
+func (s *States) meetsRival(subject availability.Subject, look Look) bool {
+	name := subject.Name
+	return subject.Kind == availability.Service && look.Started[name] && look.OnDuty[name] && s.servedHere[name] && look.ServedHere[name]
 }
 
 // noteTakeover keeps when a host has last begun to serve a service.
 func (s *States) noteTakeover(subject availability.Subject, look Look) {
-	name := subject.Name
-	staysHere := look.OnDuty[name] && s.servedHere[name] && look.ServedHere[name] // a replaced host seems to serve when it comes back
-	if subject.Kind != availability.Service || !look.Started[name] || staysHere {
+	if subject.Kind != availability.Service || !look.Started[subject.Name] || s.meetsRival(subject, look) {
 		return
 	}
 	if s.tookOver == nil {

@@ -273,3 +273,20 @@ func TestManyClientChecksFail(t *testing.T) {
 		t.Errorf("%d entries", entries)
 	}
 }
+
+// TestDegradedAcrossOutage: a degraded time that began at second 10 goes on after a short outage only.
+func TestDegradedAcrossOutage(t *testing.T) {
+	web := func(state availability.State) availability.Standing {
+		return availability.Standing{Subject: availability.OfService("web"), State: state}
+	}
+	for end, want := range map[int]int64{21: 10, 30: 30} {
+		var s States
+		s.Update(lookAt(1, web(availability.Up), 0))
+		s.Update(lookAt(10, web(availability.Degraded), 10))
+		s.Update(lookAt(20, web(availability.Down), 20))
+		s.Update(lookAt(end, web(availability.Degraded), end))
+		if got := s.Lasting()[0].From.Unix(); got != want {
+			t.Errorf("after an outage until second %d: degraded since second %d", end, got)
+		}
+	}
+}

@@ -44,6 +44,38 @@ func (t *timeline) mentionReload(in *Incident, r Reason, concerns func(key strin
 	return e
 }
 
+// doubtEnd notes that an incident has ended just after a reload had changed a check of its service on a host.
+// The former check may have been wrong, or the new one may miss the fault.
+func (t *timeline) doubtEnd(in *Incident, alias string, host netip.Addr) {
+	if in.lasts() {
+		return
+	}
+	lately := span{latest(in.from.Add(moment), in.to.Add(-lookInterval)), in.to.Add(lookDelay)}
+	if e, keys := t.changeOfChecks(alias, host, lately); e != nil {
+		in.Unsure, in.AtMost = true, true
+		in.Again = append(in.Again, fmt.Sprintf("It counts until a reload on %s changed %s. If the former check was right, clients failed for longer", e.Name, brief(keys)))
+	}
+}
+
+// changeOfChecks returns the last reload in a span that has changed the health check or the client check of a service on a host, or nil.
+func (t *timeline) changeOfChecks(alias string, host netip.Addr, when span) (reload *Event, keys []string) {
+	for _, e := range during(t.events[""], when) {
+		ofClients := selected(e.Entry.Keys, func(key string) bool { return isBelow(key, "alias."+alias+".client-check") })
+		if changed := append(checkKeys(e.Entry.Keys, alias), ofClients...); e.Node == host && e.is(journal.Reloaded) && changed != nil {
+			reload, keys = e, changed
+		}
+	}
+	return reload, keys
+}
+
+// passedText says when a health check has recovered, unless another one has taken its place.
+func (s *story) passedText(failed Reason, recovery *Event) string {
+	if _, keys := s.changeOfChecks(s.alias, failed.Node, span{failed.Time, recovery.Time.Add(lookDelay)}); checkKeys(keys, s.alias) != nil {
+		return "After a change, the check passed at " + s.clock(recovery.Time)
+	}
+	return "The check passed again at " + s.clock(recovery.Time)
+}
+
 // isKeyOf reports whether a key of the configuration is a setting of a subject.
 func isKeyOf(key string, subject availability.Subject) bool {
 	switch subject.Kind {

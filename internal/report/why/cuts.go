@@ -120,7 +120,20 @@ func (t *timeline) cuts(host netip.Addr, when span) []*miss {
 
 // wasCutOffAlone reports whether witnesses prove that of a host. What it has missed then says nothing about others.
 func (t *timeline) wasCutOffAlone(host netip.Addr, when span) bool {
-	return t.cuts(host, when) != nil && !t.isOneSideOfSplit(host, when)
+	cuts := t.cuts(host, when)
+	return cuts != nil && t.isMissedByAll(cuts[0])
+}
+
+// isMissedByAll reports whether each other daemon that ran has missed the host of a cut. After a short split,
+// gossip has recorded too few silences to show who had company.
+func (t *timeline) isMissedByAll(cut *miss) bool {
+	isThen := func(m *miss) bool { return m.touches(cut.span) && m.from.Sub(cut.from) < estimateLags }
+	for host := range t.runs {
+		if host != cut.node && t.ran(host, cut.span) && !slices.ContainsFunc(t.paths[path{host, cut.node}], isThen) {
+			return false
+		}
+	}
+	return !t.hadCompany(cut)
 }
 
 // findCuts notes those of all hosts.

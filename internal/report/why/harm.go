@@ -181,6 +181,7 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 	}
 	if g.first.subject.Kind == availability.Service {
 		in.Aliases = namesOf(in.Subjects)
+		t.doubtEnd(in, g.first.subject.Name, g.records[len(g.records)-1].event.Node)
 	}
 	in.Title, in.Events = t.harmTitle(in, g.first.state, length), shown(lines)
 	return in

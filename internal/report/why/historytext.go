@@ -54,15 +54,31 @@ func (h History) periods() []availability.Period {
 	return all
 }
 
-// sum returns what clients have noticed. A time in which several subjects were down is one outage.
+// countOutages counts a time in which several subjects were down once, and an outage with an unknown part, too.
+func (h History) countOutages() int {
+	known := h.periods()
+	all := slices.Clone(known)
+	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 && i.Times == 1 }) {
+		isPart := func(p availability.Period) bool {
+			return p.State == availability.Down && span{i.Begin, cmp.Or(i.End, h.Until)}.has(p.From)
+		}
+		if slices.ContainsFunc(known, isPart) {
+			all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.End})
+		}
+	}
+	times, _ := availability.Total(all, availability.Down, h.Until)
+	return times
+}
+
+// sum returns what clients have noticed.
 func (h History) sum() string {
 	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
-	outages, down := availability.Total(h.periods(), availability.Down, h.Until)
+	_, down := availability.Total(h.periods(), availability.Down, h.Until)
 	_, degraded := availability.Total(h.periods(), availability.Degraded, h.Until)
 	mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Out > 0 })
 	mayBeMore := has(func(i Incident) bool { return i.Unsure && i.Out+i.Degraded == 0 })
 	var parts []string
-	switch {
+	switch outages := h.countOutages(); {
 	case outages > 0:
 		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Out > 0 })
 		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), bounded(down, mayBeLonger, mayBeShorter)))

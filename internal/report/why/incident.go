@@ -162,7 +162,7 @@ func (in *Incident) add(reasons ...Reason) {
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	delays := s.detailed(o, s.delays(o))
 	reasons, listeners := s.withListeners(o, withFewErrors(s.withLaterErrors(o)))
-	in := s.newIncident(o.span, slices.Concat(reasons, s.departures(o), delays, s.heldBack(o))...)
+	in := s.newIncident(o.span, slices.Concat(reasons, s.departures(o), s.failuresAfterRestarts(o), delays, s.heldBack(o))...)
 	if listeners != nil {
 		s.mentionChange(in, listeners[0])
 	} else {
@@ -179,6 +179,9 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = s.mayBeShorter(o)
 	in.Unsure = in.Unsure || in.AtMost && s.beginsWithoutJournal(o) // then it is no upper bound
+	if o.next != nil && o.reasons[0].Code != CheckChanged { // that change was probably taken back
+		s.doubtEnd(in, s.alias, o.next.node)
+	}
 	if hosts := s.unrecordedHosts(o); hosts != nil {
 		in.Again = append(in.Again, "No journal says whether "+brief(s.names(hosts))+" served for a part of this time. In that case, the uptime was higher")
 	}
@@ -188,13 +191,13 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	if in.cachedFor = s.cachedFor(o); in.cachedFor > 0 {
 		in.Again = append(in.Again, fmt.Sprintf("Clients that had cached the address of %s may have failed for up to %s more, its ttl", s.name(o.reasons[0].Node), exactly(in.cachedFor)))
 	}
-	if o.reasons[0].Code == Unheard {
+	if o.reasons[0].Code == Unheard && !s.dutiless {
 		in.Again = append(in.Again, "The outage is counted from the last heartbeat. If the network was slow or lossy before that, clients failed earlier")
 		if s.service.IsExclusive() {
 			in.Again = append(in.Again, "Clients that still reached the silent host were served until its lease ended, some seconds later")
 		}
 	}
-	if in.isStranded = s.isStranded(o, delays); in.isStranded {
+	if in.isStranded = s.isStranded(o, delays); in.isStranded || s.awaitedRepair(o) {
 		s.addHindrances(in, o)
 	}
 	s.addTroubles(in, o, troubles)

@@ -2,6 +2,7 @@ package why
 
 import (
 	"slices"
+	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
@@ -22,16 +23,25 @@ func (s *story) listenersBehind(r Reason, o *outage) (all []*record) {
 	return all
 }
 
-// withListeners puts before each reason of an outage what was wrong with the listeners behind it. It also returns their records.
+// listenerLags is by how much a listener can date a fault later than a client check: the default of check-interval, and a look.
+const listenerLags = 5*time.Second + lookDelay
+
+// withListeners puts before each reason of an outage what was wrong with the listeners behind it, and after it
+// what went wrong with them only later. It also returns their records.
 func (s *story) withListeners(o *outage, reasons []Reason) (all []Reason, harms []*record) {
 	for _, r := range reasons {
+		var later []Reason
 		for _, harm := range s.listenersBehind(r, o) {
 			why, noticed := harm.reason(), harm.widened(firstTest+lookDelay).within(o.span)
 			why.Code, why.Time, why.until = Unserved, noticed.from, noticed.to
-			harm.told = true
-			all, harms = append(all, why), append(harms, harm)
+			harm.told, harms = true, append(harms, harm)
+			if harm.from.Sub(r.Time) > listenerLags {
+				later = append(later, why)
+			} else {
+				all = append(all, why)
+			}
 		}
-		all = append(all, r)
+		all = append(append(all, r), later...)
 	}
 	return all, harms
 }

@@ -41,6 +41,11 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 	})
 }
 
+// awaitedRepair reports whether the check of the host that has ended an outage failed during it. A restart loses the record of that wait.
+func (s *story) awaitedRepair(o *outage) bool {
+	return o.next != nil && o.reasons[0].Code != Unserved && s.failedCheckOn(o.next.node, s.middle(o)) != nil
+}
+
 // wasHeldDuring reports whether an order that has ended since has kept a host from ending an outage.
 func (s *story) wasHeldDuring(host netip.Addr, o *outage) bool {
 	order, lasted := s.orderOn(host, s.middle(o))

@@ -175,6 +175,8 @@ func (s *story) bringUpToDate(o *outage) {
 		o.to = s.recordedEnd(o)
 	case isUnknown && len(s.runs) == 1: // the only host with a journal is isolated
 		o.unsure = true
+	case isUnknown: // a host that they do not hear may serve
+		o.atMost = true
 	}
 }
 
@@ -259,6 +261,18 @@ func (s *story) departures(o *outage) (all []Reason) {
 		if why := t.end; (isAway || ledToIt) && !endedIt && t.active != nil && (span{o.from.Add(-moment), o.to}).has(t.to) {
 			why.Time = t.to
 			all = append(all, why)
+		}
+	}
+	return all
+}
+
+// failuresAfterRestarts returns the checks that kept a host from serving again, after the end of its daemon had begun an outage.
+func (s *story) failuresAfterRestarts(o *outage) (all []Reason) {
+	for _, c := range s.service.Candidates {
+		e := s.failedCheckOn(c.Address, s.middle(o))
+		if e != nil && o.has(e.run.from) && o.isCausedBy(c.Address) && !o.hasFailedCheckOn(c.Address) {
+			failing := span{e.run.from, earliest(o.to, s.nextOn(c.Address, s.middle(o), isHealth))}
+			all = append(all, Reason{Code: CheckFailed, Time: failing.from, until: failing.to, Node: c.Address, Detail: e.Entry.Error})
 		}
 	}
 	return all

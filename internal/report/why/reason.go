@@ -270,7 +270,7 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 				resolved += " at the latest"
 			}
 			if first := selected(during(s.events, span{r.Time, forever}), isRecovery)[0]; first != e {
-				resolved = "The check passed again at " + s.clock(first.Time) + ", and failed later. " + resolved
+				resolved = s.passedText(r, first) + ", and failed later. " + resolved
 			}
 			return resolved + ". The log of the service on " + e.Name + " may say why it failed"
 		}
@@ -278,7 +278,7 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 			return "The log of the service on " + s.name(r.Node) + " may say why it failed"
 		}
 		if e := s.firstAfter(r, (*Event).isRecovery); e != nil {
-			return "The check passed again at " + s.clock(e.Time) + ", and fails again now"
+			return s.passedText(r, e) + ", and fails again now"
 		}
 	case Silence:
 		if n := s.nodes[r.Node]; n != nil && (n.Missing == Silent || n.Missing == NoResponse) {

@@ -133,7 +133,7 @@ func (s *story) isLateNews(seen *Event) bool {
 // saw takes what else a host has recorded about the watched one.
 func (s *story) saw(w *watch, e *Event) {
 	switch status := journal.Event(e.Entry.Status); {
-	case e.is(journal.Left) && w.withdrawn && e.Time.Sub(w.to) < together: // its hooks have ended
+	case e.is(journal.Left) && e.Time.Sub(w.to) < together && (w.withdrawn || s.stopsDespiteDrain(w, e)): // its hooks have ended
 		w.end = s.seenRelease(e)
 		if w.sick != nil && w.to.Sub(w.sick.from) < time.Second {
 			w.sick.why = w.end
@@ -154,6 +154,16 @@ func (s *story) saw(w *watch, e *Event) {
 	case status == journal.Healthy:
 		finish(&w.sick, e.Time)
 	}
+}
+
+// stopsDespiteDrain reports whether a drained host has released the service only because it stops. Both look the same to
+// other hosts, but a drain releases only for a host that then takes over.
+func (s *story) stopsDespiteDrain(w *watch, goodbye *Event) bool {
+	followsDrain := func(e *Event) bool {
+		isSeenActive := e.is(journal.Seen) && e.Entry.Status == string(journal.Active)
+		return e.isTakeover() || (e.is(journal.Taking) || isSeenActive) && goodbye.Time.Sub(e.Time) > moment
+	}
+	return w.end.Code == Drained && !slices.ContainsFunc(during(s.events, span{w.to.Add(-moment), goodbye.Time}), followsDrain)
 }
 
 // seenRelease returns what another host knew of the reason for a release.

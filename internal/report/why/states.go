@@ -23,7 +23,7 @@ type record struct {
 	withdrawn bool   // the host no longer had the subject
 	event     *Event // that began it
 	followed  bool   // the next record says when it ended
-	resumes   *Event // with which the daemon before had recorded the same harm; nil: none
+	resumes   *Event // that began the same harm before a restart, or a moment in which it was worse; nil: none
 	told      bool   // an incident has it
 }
 
@@ -70,6 +70,7 @@ func (t *timeline) readStates(events []*Event) (others []*Event) {
 		for _, r := range recordsOf(e) {
 			r.follow(own[r.subject])
 			r.bridgeRestart(own[r.subject])
+			r.bridgeMoment(own[r.subject])
 			own[r.subject] = append(own[r.subject], r)
 			t.records[r.subject] = append(t.records[r.subject], r)
 			t.noteTested(r)
@@ -90,6 +91,17 @@ func (r *record) follow(earlier []*record) {
 		r.from = latest(r.from, before.from)
 		before.to = earliest(before.to, r.from)
 		return
+	}
+}
+
+// bridgeMoment lets a degraded time go on after an outage that is too short to be told.
+func (r *record) bridgeMoment(earlier []*record) {
+	if len(earlier) < 2 || r.state != availability.Degraded {
+		return
+	}
+	before, between := earlier[len(earlier)-2], earlier[len(earlier)-1]
+	if before.state == r.state && between.state == availability.Down && r.from.Sub(before.to) < lookDelay {
+		r.resumes = before.event
 	}
 }
 

@@ -174,7 +174,7 @@ func (s *story) silence(t, before *tenure) Reason {
 		return l.why
 	}
 	switch {
-	case slices.ContainsFunc(s.stallsOf(before), silent.isMostlyIn):
+	case s.stoodStill(before, silent):
 		return Reason{Code: Stalled, Node: node}
 	case s.ran(node, silent):
 		return Reason{Code: Unheard, Node: node, Other: t.node}
@@ -182,6 +182,13 @@ func (s *story) silence(t, before *tenure) Reason {
 		return before.end
 	}
 	return Reason{Code: Silence, Node: node}
+}
+
+// stoodStill reports whether a standstill explains a silence. A daemon dates one from the first timer that it has missed.
+func (s *story) stoodStill(t *tenure, silent span) bool {
+	return slices.ContainsFunc(s.stallsOf(t), func(stall span) bool {
+		return stall.touches(silent) && silent.isMostlyIn(span{stall.from.Add(-unnoticed), stall.to})
+	})
 }
 
 // stallsOf returns when the daemon of a tenure stood still, with the times that it has not recorded as a part of that tenure.

@@ -19,7 +19,7 @@ func (s *story) testedRecords() (all []*record) {
 	latestOf := map[netip.Addr]*record{} // by tester
 	tenureOf := map[*record]*tenure{}
 	for _, e := range selected(s.events, func(e *Event) bool { return e.is(journal.Tested) }) {
-		if before := latestOf[e.Node]; before != nil {
+		if before := latestOf[e.Node]; before != nil && before.event.Node == e.Entry.Peer {
 			pollsEnded := e.Entry.Status == "" && e.Entry.Unnoticed > 0 // and no test has succeeded
 			if !pollsEnded || !s.endsWithPolls(tenureOf[before], e.began()) {
 				before.to = earliest(before.to, latest(before.from, e.began()))

@@ -35,7 +35,7 @@ func (s *story) addCutsOfName() {
 				continue
 			}
 			why := Reason{Code: Unheard, Node: t.node, Other: cut.by}
-			if slices.ContainsFunc(s.stallsOf(t), cut.isMostlyIn) {
+			if s.stoodStill(t, cut.span) {
 				why = Reason{Code: Stalled, Node: t.node}
 			}
 			t.lapses = append(t.lapses, &lapse{cut.span, why})
@@ -43,24 +43,12 @@ func (s *story) addCutsOfName() {
 	}
 }
 
-// isMissedByAll reports whether each other daemon that ran has missed the host of a cut. After a short split,
-// gossip has recorded too few silences to show who had company.
-func (t *timeline) isMissedByAll(cut *miss) bool {
-	isThen := func(m *miss) bool { return m.touches(cut.span) && m.from.Sub(cut.from) < estimateLags }
-	for host := range t.runs {
-		if host != cut.node && t.ran(host, cut.span) && !slices.ContainsFunc(t.paths[path{host, cut.node}], isThen) {
-			return false
-		}
-	}
-	return !t.hadCompany(cut)
-}
-
 // whyTestsFailed returns the reason of such a lapse. If tests have passed in that silence, it does not explain their failure.
 func (s *story) whyTestsFailed(t *tenure, cut *miss, failed span) Reason {
 	isFailure := func(e *Event) bool { return e.result() == availability.Down && !e.began().After(failed.from) }
 	failure := last(s.testsOfSilent(t.node, cut.span), isFailure)
 	switch {
-	case slices.ContainsFunc(s.stallsOf(t), cut.isMostlyIn):
+	case s.stoodStill(t, cut.span):
 		return Reason{Code: Stalled, Node: t.node}
 	case !s.ran(t.node, span{cut.from, failed.from.Add(unnoticed)}):
 		return Reason{Code: Silence, Node: t.node}

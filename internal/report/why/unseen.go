@@ -72,7 +72,7 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		case !r.isOfDaemon():
 			continue
 		default:
-			part.to = s.addressKeptUntil(part)
+			part.to = s.addressKeptUntil(r.Node, part)
 		}
 		parts := []span{part}
 		for _, passed := range s.timesOfResults(r.Node, silent, results.anyPasses) {
@@ -112,11 +112,15 @@ func (s *story) reachedOthersUntil(r Reason, silent span) time.Time {
 }
 
 // addressKeptUntil returns until when a silent host answered for the virtual IP, as the next host has found.
-func (s *story) addressKeptUntil(silent span) time.Time {
+func (s *story) addressKeptUntil(host netip.Addr, silent span) time.Time {
 	isWait := func(e *Event) bool { return e.is(journal.Waited) && e.Entry.Cause.Is(cause.WaitNeighbours) }
 	possible := silent.within(span{silent.from, silent.from.Add(keptAtMost)})
 	if wait := last(during(s.events, possible), isWait); wait != nil {
 		return wait.Time.Add(-lastAnswer)
+	}
+	lastsAsLong := func(e *Event) bool { return isWait(e) && e.Node != host && silent.isMostlyIn(e.lasted()) }
+	if s.ran(host, silent) && slices.ContainsFunc(during(s.events, span{silent.to, silent.to}.widened(heardLately)), lastsAsLong) {
+		return silent.to // its daemon has kept the address
 	}
 	return silent.from
 }

@@ -68,6 +68,9 @@ const (
 	uplinkLoss    trouble = "its room has lost the uplink"
 	serviceFreeze trouble = "the service is frozen"
 	hostDrain     trouble = "the host is drained"
+	daemonCrash   trouble = "the daemon has crashed"
+	vipCableLoss  trouble = "the cable of the virtual IP is pulled"
+	gossipBlock   trouble = "a firewall drops gossip"
 )
 
 var (
@@ -75,7 +78,7 @@ var (
 	ofAnyHost = []trouble{powerLoss, powerLoss, daemonStop, cableLoss, switchFault, hostDrain, serviceFreeze}
 	ofClients = []trouble{portRefuses, portDrops, badRelease}
 	// absences hit one host or room at a time, but see [night.mayGoOffToo].
-	absences = []trouble{powerLoss, daemonStop, daemonRestart, cableLoss, switchFault, uplinkLoss}
+	absences = []trouble{powerLoss, daemonStop, daemonRestart, daemonCrash, cableLoss, switchFault, uplinkLoss, gossipBlock}
 	// deployed can hit all hosts at once.
 	deployed = []trouble{badRelease, serviceCrash, unitCrash, hookFailure}
 )
@@ -212,7 +215,7 @@ func (n *night) holder() *sim.Host { return n.holderFor(nil) }
 func (n *night) holderFor(from *sim.Host) *sim.Host {
 	for _, h := range n.Hosts {
 		isOnItsSide := n.has(h, uplinkLoss) == n.has(from, uplinkLoss)
-		if slices.Contains(n.World.VIPHolders(), h.Addr) && !n.has(h, cableLoss, switchFault) && isOnItsSide {
+		if slices.Contains(n.World.VIPHolders(), h.Addr) && !n.has(h, cableLoss, vipCableLoss, switchFault) && isOnItsSide {
 			return h
 		}
 	}
@@ -222,7 +225,7 @@ func (n *night) holderFor(from *sim.Host) *sim.Host {
 // way returns what a request gets now. from is a tester, or nil for the client.
 func (n *night) way(from *sim.Host) sim.Way {
 	switch h := n.holderFor(from); {
-	case h == nil, n.has(from, cableLoss, switchFault), n.has(h, portDrops):
+	case h == nil, n.has(from, cableLoss, vipCableLoss, switchFault), n.has(h, portDrops):
 		return sim.Dropped
 	case n.has(h, portRefuses), !n.runsService(h):
 		return sim.Refused
@@ -418,6 +421,13 @@ func (n *night) inject(trouble trouble, h *sim.Host) *nightFault {
 		f.undo = h.Start
 	case cableLoss:
 		f.undo = h.Unplug()
+	case daemonCrash:
+		h.KillDaemon()
+		f.undo = h.Start
+	case vipCableLoss:
+		f.undo = h.UnplugVIP()
+	case gossipBlock:
+		f.undo = n.Net.Block(func(from, to netip.Addr) bool { return from != to && (from == h.Addr || to == h.Addr) })
 	case switchFault:
 		f.undo = n.Net.Cut(func(from, to netip.Addr) bool { return from != to && (from == h.Addr || to == h.Addr) })
 	case uplinkLoss:

@@ -161,3 +161,17 @@ func TestHistoryOnCutOffStandby(t *testing.T) {
 		}
 	}
 }
+
+// Another host has served during a split. When the broken one gets its clients back, its outage is not all that old.
+func TestOutageReturnsAfterSplit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, true, 1)
+		defer n.Stop()
+		n.inject(badRelease, n.Hosts[0])
+		n.watch(20 * time.Second)
+		split := n.inject(uplinkLoss, n.Hosts[0])
+		n.watch(12 * time.Second)
+		n.repair(split)
+		n.watch(15 * time.Second)
+	})
+}

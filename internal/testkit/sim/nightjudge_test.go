@@ -35,7 +35,7 @@ const (
 // blames has words of causes, with the faults of which they are true.
 var blames = map[string][]trouble{
 	"access denied":    {badRelease},
-	"is dead":          {powerLoss, cableLoss, switchFault, uplinkLoss},
+	"is dead":          {powerLoss, daemonCrash, cableLoss, switchFault, uplinkLoss, gossipBlock},
 	"is drained":       {hostDrain},
 	"is stopped":       {daemonStop},
 	"was stopped":      {daemonStop, daemonRestart},
@@ -44,8 +44,8 @@ var blames = map[string][]trouble{
 	"was silent":       absences,
 	"not respond":      absences,
 	"no license":       {unitCrash},
-	"lost power":       {powerLoss},
-	"link of eth0":     {cableLoss},
+	"lost power":       {powerLoss, daemonCrash},
+	"link of eth0":     {cableLoss, vipCableLoss},
 }
 
 // wrong fails the test. Its story has the report.
@@ -139,6 +139,7 @@ func (n *night) judgeStatus() {
 	case mustShow && n.canAllTell(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
 		n.wrong("no client is served, and all hosts can tell")
 	case cannotTest && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
+	case n.hasJustReturned() && state == availability.Degraded && slices.ContainsFunc(v.Causes, awaitsTest):
 	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
 		n.wrong("all clients are served")
 	case state.IsHarm() && !v.Since.IsZero() && n.failedAlways(now.Add(-repairShows), now) && !n.isNewlyActive(time.Second/2):
@@ -169,6 +170,8 @@ func (n *night) judgeStatus() {
 
 func isUntested(f doctor.Finding) bool { return f.Code == problem.Untested.Code }
 
+func awaitsTest(f doctor.Finding) bool { return f.Code == problem.StillUnreached.Code }
+
 // judgeLength judges the headline of an outage.
 func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
 	if !v.OrEarlier && n.failedAlways(v.Since.Add(-inexact), v.Since) {
@@ -188,6 +191,7 @@ func (n *night) judgeHistory() why.History {
 		}
 	}
 	n.judgeUptime(past)
+	n.judgeCount(past)
 	n.note("history on %s:\n%s", nameOf(h), past.Text())
 	return past
 }
@@ -217,6 +221,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 	if in.Out == 0 {
 		return
 	}
+	n.judgeReasons(in, end, past)
 	failed := n.timeOf(in.Begin, end, clientFails, clientInDoubt)
 	if told := time.Duration(in.Out * float64(time.Second)); !in.AtMost && told-failed > time.Duration(in.Times)*inexact {
 		n.wrong("%s, and the client failed for %v", in.Title, failed)

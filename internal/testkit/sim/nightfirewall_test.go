@@ -1,0 +1,59 @@
+package sim_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, a firewall drops the gossip of a standby, and lets clients pass.
+
+// A standby that boots with such a firewall knows nothing of the active host, and must not call the service down.
+func TestBootBehindFirewall(t *testing.T) {
+	for _, c := range []struct {
+		setup nightSetup
+		size  layout
+	}{{plainSetup, pair}, {plainSetup, trio}, {exclusiveSetup, trio}} {
+		t.Run(fmt.Sprint(c.setup.name, c.size), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNight(t, c.setup, c.size, true, 1)
+				defer n.Stop()
+				standby := n.Hosts[1]
+				off := n.inject(daemonStop, standby)
+				n.inject(gossipBlock, standby)
+				n.repair(off)
+				for range 20 {
+					time.Sleep(4 * time.Second)
+					a := standby.Core().Assess(t.Context())
+					if a.Standing(availability.OfService(sim.Service)).State != availability.Unknown {
+						n.wrong("the standby says: %s", a.Verdict().Headline(time.Now()))
+					}
+					past := historyOn(t, standby, sim.Service, n.begin)
+					if outages, _ := availability.Total(past.Periods, availability.Down, time.Now()); outages > 0 {
+						n.wrong("its history has an outage:\n%s", past.Text())
+					}
+				}
+			})
+		})
+	}
+}
+
+// The standby takes over when the virtual IP is free, and the third host sees only that a machine has it.
+func TestTakeoverBehindFirewall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, trio, true, 1)
+		defer n.Stop()
+		firewall := n.inject(gossipBlock, n.Hosts[1])
+		n.watch(20 * time.Second)
+		n.inject(vipCableLoss, n.Hosts[0])
+		n.watch(20 * time.Second)
+		n.judgeHistory()
+		n.repair(firewall)
+		n.watch(15 * time.Second)
+		n.judgeHistory()
+	})
+}

@@ -1,0 +1,55 @@
+package sim_test
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/why"
+)
+
+// This file judges whether a history tells each outage of a night as a whole: once, and with all its reasons.
+
+// judgeCount looks for two outages between which the client was not served.
+func (n *night) judgeCount(past why.History) {
+	var ended time.Time
+	for _, p := range past.Periods {
+		if p.State == availability.Degraded { // a single tester proves no outage
+			ended = time.Time{}
+		}
+		if p.State != availability.Down {
+			continue
+		}
+		hasBoth := func(in why.Incident) bool {
+			return in.Out > 0 && in.Times == 1 && in.Begin.Before(ended) && cmp.Or(in.End, past.Until).After(p.From)
+		}
+		isSecond := !ended.IsZero() && p.From.After(ended) && !slices.ContainsFunc(past.Incidents, hasBoth)
+		if isSecond && n.failedAlways(ended.Add(-inexact), p.From.Add(inexact)) {
+			n.wrong("one outage is told as two, with a pause of %v at %s", p.From.Sub(ended), ended.UTC().Format(time.TimeOnly))
+		}
+		ended = p.To
+	}
+}
+
+// longOutage is longer than any failover, so the other hosts need a reason, too.
+const longOutage = 15 * time.Second
+
+// hindrances keep a host from serving for as long as they last, also before it has tried.
+var hindrances = []trouble{serviceCrash, hostDrain, powerLoss, daemonStop, cableLoss, switchFault}
+
+// judgeReasons looks for a host of the service that could not serve during all of a long outage, and that no cause names.
+func (n *night) judgeReasons(in why.Incident, end time.Time, past why.History) {
+	if in.Times > 1 || end.Sub(in.Begin) < longOutage || in.Reasons[0].Code == why.Unserved {
+		return
+	}
+	for _, f := range n.faults {
+		name := nameOf(f.host)
+		lasted := f.from.Before(in.Begin.Add(inexact)) && cmp.Or(f.to, end).After(end.Add(-faultShows))
+		hinders := slices.Contains(n.candidates, f.host) && slices.Contains(hindrances, f.trouble)
+		if lasted && hinders && !slices.Contains(past.Missing, name) && !strings.Contains(strings.Join(in.Causes, " "), name) {
+			n.wrong("%s, and no cause names %s: %s", in.Title, name, f.trouble)
+		}
+	}
+}
