@@ -48,6 +48,8 @@ func (v Voter) Word() string {
 	switch {
 	case v.Status == catalog.Unknown && v.Name == "":
 		return "not in the cluster"
+	case v.IsSilent() && v.Status == catalog.Dead:
+		return "dead or cut off"
 	case !v.IsAlive():
 		return v.Host.Word()
 	case v.AllDrained:
@@ -56,7 +58,7 @@ func (v Voter) Word() string {
 	return "not voting"
 }
 
-// MissingVoters returns the voters with the reason why each is missing: "srv1 dead, srv3 stopped".
+// MissingVoters returns the voters with the reason why each is missing: "srv1 drained, srv3 stopped".
 func MissingVoters(all []Voter) string {
 	var words []string
 	for _, v := range all {

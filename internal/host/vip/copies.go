@@ -11,6 +11,7 @@ import (
 
 // Direct server return needs a copy of the virtual IP on each backend, usually on lo. By default, Linux answers ARP for
 // it on all interfaces, and so takes clients from the active host. It announces nothing, so that host does not notice.
+// arp_ignore ends that, except for a copy on the interface that gets the request.
 
 // answeredCopies returns a problem for each such copy of a virtual IP with which another host is active.
 func (m *Manager) answeredCopies() (all []problem.Problem) {

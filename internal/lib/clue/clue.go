@@ -30,12 +30,15 @@ func SystemError(line string) string {
 // Other paths can be those of a URL, or a key in base64.
 var file = regexp.MustCompile(`(?:^|[\s"'(\[])(/(?:etc|var|run|usr|srv|opt|mnt|dev|home)/[\w./@-]*\w(?::\d+)?)`)
 
+// request matches the first line of an HTTP request.
+var request = regexp.MustCompile(`[A-Z]+ /\S* HTTP/\d`)
+
 // A line has at most maxFiles, each of up to maxPath bytes. Reasons are sent to other hosts.
 const maxFiles, maxPath = 2, 100
 
 // In returns the files that a line names, and then its error of the system. A line about a request has none: its client has chosen the path.
 func In(line string) (all []string) {
-	if strings.Contains(line, " HTTP/") {
+	if request.MatchString(line) {
 		return nil
 	}
 	for _, match := range file.FindAllStringSubmatch(line, -1) {

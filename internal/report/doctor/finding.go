@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 )
 
 // Finding is a problem in words, with what follows from it.
@@ -183,7 +184,7 @@ func (x *search) words(f *fault) problem.Words {
 	for _, v := range f.Peers {
 		state := "not voting"
 		if h := x.hosts[v]; h != nil && !h.IsAlive() {
-			state = h.Word()
+			state = roster.Voter{Host: h.Host}.Word()
 		}
 		voters = append(voters, x.name(v)+" "+state)
 	}

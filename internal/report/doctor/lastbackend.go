@@ -34,7 +34,7 @@ func (l Listener) on(host roster.Host) roster.Listener {
 	for _, b := range l.Backends {
 		if b.fails() {
 			listener.Failing = append(listener.Failing, b.Address.Addr())
-		} else {
+		} else if b.Error == "" {
 			listener.Working = append(listener.Working, b.Address.Addr())
 		}
 	}

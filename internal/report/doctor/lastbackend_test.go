@@ -63,6 +63,7 @@ func TestLastBackend(t *testing.T) {
 		{"the other one fails", "10.0.0.2:81", []Backend{up(own), failing(other)}, true},
 		{"after the drain", "10.0.0.2:81", []Backend{failing(other)}, true},
 		{"a third one counts as gone", "10.0.0.2:81", []Backend{up(own), failing(other), up(unanswering)}, true},
+		{"a third one is on trial", "10.0.0.2:81", []Backend{up(own), failing(unanswering), {Address: up(other).Address, Status: "up", Error: "new"}}, true},
 		{"both work", "10.0.0.2:81", []Backend{up(own), up(other)}, false},
 		{"both fail", "10.0.0.2:81", []Backend{failing(own), failing(other)}, false},
 		{"the other one is a backup", "10.0.0.2:81", []Backend{up(own)}, false},
@@ -70,6 +71,7 @@ func TestLastBackend(t *testing.T) {
 	} {
 		s := storyWithName(t, "web-3:active db-1:active web-1:active")
 		s.host("web-1").Unanswered = true
+		s.read("drained web-2") // its listener goes on
 		s.host("web-2").Facts.Listeners = []Listener{{Name: "front", Listen: netip.MustParseAddrPort(c.listen), To: "api:80", Backends: c.backends}}
 		got := Sentences(Assess(s.Cluster).Needing(s.host("web-3").Address))
 		if slices.Contains(got, "api would have no host that works for the listener front on web-2") != c.isNeeded {

@@ -121,7 +121,7 @@ func (t *timeline) cuts(host netip.Addr, when span) []*miss {
 // wasCutOffAlone reports whether witnesses prove that of a host. What it has missed then says nothing about others.
 func (t *timeline) wasCutOffAlone(host netip.Addr, when span) bool {
 	cuts := t.cuts(host, when)
-	return cuts != nil && t.isMissedByAll(cuts[0])
+	return cuts != nil && t.isMissedByAll(cuts[0]) && !t.isOneSideOfSplit(host, when)
 }
 
 // isMissedByAll reports whether each other daemon that ran has missed the host of a cut. After a short split,

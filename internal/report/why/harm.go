@@ -159,6 +159,7 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 	if reload := t.mentionChange(in, g.first); reload != nil {
 		lines = slices.Insert(lines, 0, reload)
 	}
+	t.mentionDeparture(in, g.first)
 	times, length := availability.Total(periods, g.first.state, t.now)
 	if in.Times = times; g.first.state == availability.Down {
 		in.Out = length.Seconds()

@@ -56,15 +56,9 @@ func (h History) periods() []availability.Period {
 
 // countOutages counts a time in which several subjects were down once, and an outage with an unknown part, too.
 func (h History) countOutages() int {
-	known := h.periods()
-	all := slices.Clone(known)
-	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 && i.Times == 1 }) {
-		isPart := func(p availability.Period) bool {
-			return p.State == availability.Down && span{i.Begin, cmp.Or(i.End, h.Until)}.has(p.From)
-		}
-		if slices.ContainsFunc(known, isPart) {
-			all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.End})
-		}
+	all := slices.Clone(h.periods())
+	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 && i.Times == 1 && i.Subjects == nil }) {
+		all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.End})
 	}
 	times, _ := availability.Total(all, availability.Down, h.Until)
 	return times
@@ -73,15 +67,15 @@ func (h History) countOutages() int {
 // sum returns what clients have noticed.
 func (h History) sum() string {
 	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
-	_, down := availability.Total(h.periods(), availability.Down, h.Until)
+	outages, down := availability.Total(h.periods(), availability.Down, h.Until)
 	_, degraded := availability.Total(h.periods(), availability.Degraded, h.Until)
 	mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Out > 0 })
 	mayBeMore := has(func(i Incident) bool { return i.Unsure && i.Out+i.Degraded == 0 })
 	var parts []string
-	switch outages := h.countOutages(); {
+	switch {
 	case outages > 0:
 		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Out > 0 })
-		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), bounded(down, mayBeLonger, mayBeShorter)))
+		parts = append(parts, fmt.Sprintf("%s, %s in total", count(min(outages, h.countOutages()), "outage"), bounded(down, mayBeLonger, mayBeShorter)))
 		if mayBeMore {
 			parts = append(parts, "perhaps more: see below")
 		}

@@ -201,6 +201,7 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 		s.addHindrances(in, o)
 	}
 	s.addTroubles(in, o, troubles)
+	in.add(s.absentReplicas(o, in.Reasons)...)
 	if o.lasts() {
 		s.referToPresent(in)
 	}

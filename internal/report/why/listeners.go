@@ -1,11 +1,14 @@
 package why
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/report/journal"
 )
 
 // This file finds the listeners behind a failed client check. The state of a service records only what its testers saw.
@@ -44,6 +47,26 @@ func (s *story) withListeners(o *outage, reasons []Reason) (all []Reason, harms 
 		all = append(append(all, r), later...)
 	}
 	return all, harms
+}
+
+// mentionDeparture adds to the incident of a listener the last host that has left just before it lost its backends.
+// No journal says whether that host was one of them.
+func (t *timeline) mentionDeparture(in *Incident, harm *record) {
+	departs := func(e *Event) bool {
+		isDrain := e.is(journal.Commanded) && e.Entry.Error == "" && e.Entry.CommandKind() == cause.DrainOrder
+		return isDrain || e.Node == harm.event.Node && e.is(journal.Left, journal.Lost)
+	}
+	e := last(during(t.events[""], span{harm.from.Add(-unnoticed), harm.from.Add(lookDelay)}), departs)
+	if e == nil || !harm.hasCause(problem.NoBackend.Code) {
+		return
+	}
+	why := Reason{Code: Drained, Node: e.Node, User: e.Entry.User}
+	if e.is(journal.Left) {
+		why = Reason{Code: Stopped, Node: e.Entry.Peer}
+	} else if e.is(journal.Lost) {
+		why = Reason{Code: Silence, Node: e.Entry.Peer}
+	}
+	in.Again = append(in.Again, fmt.Sprintf("At %s, %s. Nothing proves that it is the cause", t.clock(e.Time), t.short(why)))
 }
 
 // noteTested keeps the record of a listener for each service that tests it.

@@ -103,6 +103,21 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 	return all
 }
 
+// absentReplicas returns the other hosts that were away while the commits of a primary waited, unless a known reason names them.
+func (s *story) absentReplicas(o *outage, known []Reason) (all []Reason) {
+	told := &outage{reasons: known}
+	ends := map[Code]Code{StandbyStopped: Stopped, StandbyKilled: Crashed, StandbySilent: Silence}
+	for _, r := range selected(o.reasons, Reason.awaitsReplicas) {
+		waiting := &outage{span: r.extent().within(o.span), reasons: []Reason{r}}
+		for _, c := range s.service.Candidates {
+			if absence, _ := s.absenceOf(c.Address, waiting, s.middle(waiting)); absence != "" && !told.isCausedBy(c.Address) {
+				all = append(all, Reason{Code: Meanwhile, Time: r.Time, Node: c.Address, Detail: s.short(Reason{Code: ends[absence], Node: c.Address})})
+			}
+		}
+	}
+	return all
+}
+
 // until returns the part of an outage before a time.
 func (o *outage) until(at time.Time) *outage {
 	return &outage{span: span{o.from, at}, reasons: selected(o.reasons, func(r Reason) bool { return !r.Time.After(at) })}

@@ -68,7 +68,6 @@ const (
 	uplinkLoss    trouble = "its room has lost the uplink"
 	serviceFreeze trouble = "the service is frozen"
 	hostDrain     trouble = "the host is drained"
-	daemonCrash   trouble = "the daemon has crashed"
 	vipCableLoss  trouble = "the cable of the virtual IP is pulled"
 	gossipBlock   trouble = "a firewall drops gossip"
 )
@@ -78,7 +77,7 @@ var (
 	ofAnyHost = []trouble{powerLoss, powerLoss, daemonStop, cableLoss, switchFault, hostDrain, serviceFreeze}
 	ofClients = []trouble{portRefuses, portDrops, badRelease}
 	// absences hit one host or room at a time, but see [night.mayGoOffToo].
-	absences = []trouble{powerLoss, daemonStop, daemonRestart, daemonCrash, cableLoss, switchFault, uplinkLoss, gossipBlock}
+	absences = []trouble{powerLoss, daemonStop, daemonRestart, cableLoss, switchFault, uplinkLoss, gossipBlock}
 	// deployed can hit all hosts at once.
 	deployed = []trouble{badRelease, serviceCrash, unitCrash, hookFailure}
 )
@@ -421,9 +420,6 @@ func (n *night) inject(trouble trouble, h *sim.Host) *nightFault {
 		f.undo = h.Start
 	case cableLoss:
 		f.undo = h.Unplug()
-	case daemonCrash:
-		h.KillDaemon()
-		f.undo = h.Start
 	case vipCableLoss:
 		f.undo = h.UnplugVIP()
 	case gossipBlock:

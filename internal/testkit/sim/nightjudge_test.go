@@ -35,7 +35,7 @@ const (
 // blames has words of causes, with the faults of which they are true.
 var blames = map[string][]trouble{
 	"access denied":    {badRelease},
-	"is dead":          {powerLoss, daemonCrash, cableLoss, switchFault, uplinkLoss, gossipBlock},
+	"is dead":          {powerLoss, cableLoss, switchFault, uplinkLoss, gossipBlock},
 	"is drained":       {hostDrain},
 	"is stopped":       {daemonStop},
 	"was stopped":      {daemonStop, daemonRestart},
@@ -44,7 +44,7 @@ var blames = map[string][]trouble{
 	"was silent":       absences,
 	"not respond":      absences,
 	"no license":       {unitCrash},
-	"lost power":       {powerLoss, daemonCrash},
+	"lost power":       {powerLoss},
 	"link of eth0":     {cableLoss, vipCableLoss},
 }
 
