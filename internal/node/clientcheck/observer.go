@@ -165,7 +165,7 @@ func (o *Observer) expectation(s roster.Service) expectation {
 
 // Run polls the testers until ctx is done. It has no timer while no alias has a client check.
 func (o *Observer) Run(ctx context.Context) error {
-	var polling polls
+	polling := polls{busy: map[netip.Addr]*poll{}}
 	defer polling.running.Wait()
 	var tested, due time.Time
 	for {
@@ -178,7 +178,7 @@ func (o *Observer) Run(ctx context.Context) error {
 		if begin || !now.Before(due) { // a round in between does not delay the next test
 			due = now.Add(pollInterval)
 		}
-		o.pollAll(ctx, &polling, plan, begin, due)
+		o.pollAll(ctx, &polling, plan, begin)
 		var next <-chan time.Time
 		if o.judge() {
 			next = time.After(time.Until(due))

@@ -10,59 +10,77 @@ import (
 // This file sends the polls of an [Observer], and takes their replies.
 
 // polls tracks the requests to testers from round to round. A tester gets the next one when it has replied, or is late.
+// So each has its own pace, and a slow or silent one delays neither the tests of the others nor their results.
 type polls struct {
 	running sync.WaitGroup
-	busy    sync.Map // the addresses of testers whose reply is not due yet
-	silent  sync.Map // the addresses of testers whose last reply has not come in time
+
+	mu sync.Mutex
+	// busy has the testers whose reply is not due yet, each with the poll that waits for it, or nil.
+	busy map[netip.Addr]*poll
 }
 
-// pollAll polls all testers at once. It does not wait for a silent one, nor for any beyond the next round:
-// that would delay the results of the others and their next tests.
-func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]map[string]question, begin bool, nextRound time.Time) {
-	ended, awaited := make(chan struct{}, len(plan)), 0
+// schedule returns the polls of a round that can be sent now. The others replace those that wait.
+func (all *polls) schedule(plan map[netip.Addr]map[string]question, begin bool) map[netip.Addr]*poll {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for tester := range all.busy {
+		if plan[tester] == nil {
+			all.busy[tester] = nil
+		}
+	}
+	ready := map[netip.Addr]*poll{}
 	for tester, questions := range plan {
-		if _, isBusy := all.busy.LoadOrStore(tester, true); isBusy {
-			all.silent.Store(tester, true)
-			continue
+		waiting, isBusy := all.busy[tester]
+		p := &poll{Aliases: questions, Begin: begin || waiting != nil && waiting.Begin}
+		if isBusy {
+			all.busy[tester] = p
+		} else {
+			all.busy[tester], ready[tester] = nil, p
 		}
-		_, wasSilent := all.silent.LoadAndDelete(tester)
-		if !wasSilent {
-			awaited++
-		}
-		// A silent tester skips rounds, perhaps all that begin a test.
-		request := poll{Aliases: questions, Begin: begin || wasSilent}
+	}
+	return ready
+}
+
+// next returns the poll that has waited for a tester. Without one, the tester is idle.
+func (all *polls) next(tester netip.Addr) *poll {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	waiting := all.busy[tester]
+	if all.busy[tester] = nil; waiting == nil {
+		delete(all.busy, tester)
+	}
+	return waiting
+}
+
+// pollAll polls all testers at once, and waits for the prompt replies. A later one is judged when it comes.
+func (o *Observer) pollAll(ctx context.Context, all *polls, plan map[netip.Addr]map[string]question, begin bool) {
+	round, endRound := context.WithTimeout(ctx, promptReplies)
+	defer endRound()
+	ready, replied := all.schedule(plan, begin), make(chan struct{})
+	for tester, first := range ready {
 		all.running.Go(func() {
-			if inTime := o.pollTester(ctx, &all.running, tester, request); !inTime {
-				all.silent.Store(tester, true)
-			}
-			all.busy.Delete(tester)
-			if !wasSilent {
-				ended <- struct{}{}
+			for p := first; p != nil; {
+				o.pollTester(ctx, &all.running, tester, *p)
+				p = all.next(tester)
+				select {
+				case replied <- struct{}{}:
+				case <-round.Done():
+					o.judge()
+				}
 			}
 		})
 	}
-	o.awaitReplies(ended, awaited, nextRound)
-}
-
-// awaitReplies waits for the end of some polls, until a time at most. If one is late, the replies so far are judged meanwhile.
-func (o *Observer) awaitReplies(ended <-chan struct{}, count int, until time.Time) {
-	late := time.After(promptReplies)
-	over := time.After(time.Until(until))
-	for count > 0 {
+	for range ready {
 		select {
-		case <-ended:
-			count--
-		case <-late:
-			o.judge()
-		case <-over:
-			return
+		case <-replied:
+		case <-round.Done():
 		}
 	}
 }
 
-// pollTester sends the parts of a poll one after the other, and reports whether their replies have come
-// within pollTimeout. Later ones count, too: the link that delays them delays the clients as well.
-func (o *Observer) pollTester(ctx context.Context, running *sync.WaitGroup, tester netip.Addr, p poll) (inTime bool) {
+// pollTester sends the parts of a poll one after the other, and waits for their replies for pollTimeout.
+// Later ones count, too: the link that delays them delays the clients as well.
+func (o *Observer) pollTester(ctx context.Context, running *sync.WaitGroup, tester netip.Addr, p poll) {
 	due := time.Now().Add(pollTimeout)
 	prompt, cancel := context.WithDeadline(ctx, due)
 	defer cancel()
@@ -78,7 +96,6 @@ func (o *Observer) pollTester(ctx context.Context, running *sync.WaitGroup, test
 			o.inWatches(part, func(_ string, w *watch) { w.refused[tester] = due })
 		}
 	}
-	return prompt.Err() == nil
 }
 
 // poll sends one request to a tester, and notes its reply.

@@ -179,7 +179,7 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	in.Out, in.Unsure = o.certain(s.now).Seconds(), s.mayBeLonger(o)
 	in.AtMost = s.mayBeShorter(o)
 	in.Unsure = in.Unsure || in.AtMost && s.beginsWithoutJournal(o) // then it is no upper bound
-	if o.next != nil && o.reasons[0].Code != CheckChanged { // that change was probably taken back
+	if o.next != nil && o.reasons[0].Code != CheckChanged {         // that change was probably taken back
 		s.doubtEnd(in, s.alias, o.next.node)
 	}
 	if hosts := s.unrecordedHosts(o); hosts != nil {
