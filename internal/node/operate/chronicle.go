@@ -84,8 +84,7 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 		}
 	}
 	if sources != j.sources || j.chronicle.HasOutage() || time.Since(j.chronicle.Made) >= chronicleKept {
-		services := append([]roster.Service{}, roster.Services(c.View(), nil)...)
-		j.sources, j.chronicle = sources, why.Chart(why.Past{Now: time.Now(), Nodes: nodes, Services: services})
+		j.sources, j.chronicle = sources, why.Chart(c.pastWith(ctx, nodes))
 		j.took = time.Since(j.chronicle.Made)
 	}
 	return j.chronicle

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -126,7 +127,11 @@ func (c *Commands) addFacts(r *doctor.Report) {
 		}
 	}
 	for alias, h := range c.State.Holds() {
-		r.Holds = append(r.Holds, doctor.Hold{Kind: h.Kind, Alias: alias, Since: h.Since, Until: h.Until, Why: h.Why})
+		hold := doctor.Hold{Kind: h.Kind, Alias: alias, Since: h.Since, Until: h.Until, Why: h.Why}
+		if h.Kind == cause.DrainOrder {
+			hold.Spared = c.sparedNames(alias, h.Withdrawn)
+		}
+		r.Holds = append(r.Holds, hold)
 	}
 	for alias := range c.State.Moves() {
 		r.HeldBack = append(r.HeldBack, alias)
@@ -166,6 +171,18 @@ func (c *Commands) hearing() map[netip.Addr]bool {
 		life, hears := c.Gossip.Life(m.Owner), c.Gossip.Hears(m.Owner)
 		if m.Owner != v.Self() && (hears || m.Status == catalog.Dead || !life.Far && !life.Last.IsZero()) {
 			all[m.Owner] = hears
+		}
+	}
+	return all
+}
+
+// sparedNames returns [doctor.Hold.Spared] for the drain of an alias, or of all ("").
+func (c *Commands) sparedNames(drained string, withdrawn []string) (all []string) {
+	for _, s := range c.ownServices() {
+		own, _ := s.Candidate(c.View().Self())
+		isDrained := drained == "" || drained == s.Name
+		if isDrained && own.Form != roster.Single && !slices.Contains(withdrawn, s.Name) && len(all) < maxHarms {
+			all = append(all, s.Name)
 		}
 	}
 	return all

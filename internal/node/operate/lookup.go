@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/suggest"
+	"murakumo/internal/lib/wake"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
@@ -93,8 +94,11 @@ func (c *Commands) unknown(ctx context.Context, text string) error {
 		hosts = append(hosts, c.label(m.Owner))
 	}
 	advice := c.advice(text, hosts)
+	if doubt := c.whyNamesMayLack(); doubt != "" {
+		return control.Errorf(control.NotFound, "this host knows no service, host, address or listener %s, but %s; %s", text, doubt, advice)
+	}
 	if away := a.Away(); away != nil {
-		advice += fmt.Sprintf(" (the listeners of %s are not known now)", strings.Join(away[:min(len(away), 3)], ", "))
+		advice += fmt.Sprintf(" (the listeners of %s are not known now)", firstOf(away))
 	}
 	return control.Errorf(control.NotFound, "%s is no service, host, address or listener of this cluster; %s", text, advice)
 }
@@ -104,8 +108,33 @@ func (c *Commands) unknownAlias(name string) error {
 	if _, isHost := c.host(name, netip.Addr{}); isHost {
 		return control.Errorf(control.NotFound, "%s is a host, not a service; mrkmctl why %[1]s shows its services", name)
 	}
+	if doubt := c.whyNamesMayLack(); doubt != "" {
+		return control.Errorf(control.NotFound, "this host knows no service %s, but %s; %s", name, doubt, c.advice(name, nil))
+	}
 	return control.Errorf(control.NotFound, "no host has the service %s; %s", name, c.advice(name, nil))
 }
+
+// whyNamesMayLack returns why the cluster can have names that the table of this host lacks, or "".
+func (c *Commands) whyNamesMayLack() string {
+	var unmet []string
+	for _, h := range roster.Hosts(c.View(), nil) {
+		if h.Unmet && !h.Own && !h.IsGone() {
+			unmet = append(unmet, h.Label())
+		}
+	}
+	switch {
+	case c.Gossip.Excluded() != "":
+		return "it is not in the cluster, so ask another host"
+	case unmet != nil:
+		return "it has not got the names of " + firstOf(unmet) + " since its daemon started"
+	case !wake.IsClosed(c.Gossip.Complete()):
+		return "its daemon has just started, so try again"
+	}
+	return ""
+}
+
+// firstOf names up to three hosts.
+func firstOf(hosts []string) string { return strings.Join(hosts[:min(len(hosts), 3)], ", ") }
 
 // advice returns the alias or the other name that somebody probably meant, or how to see all.
 func (c *Commands) advice(name string, others []string) string {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/machine"
@@ -74,9 +75,22 @@ func (c *Commands) History(ctx context.Context, text string, since time.Time) (w
 
 // history returns the incidents of an alias, or of all ("").
 func (c *Commands) history(ctx context.Context, name string, since time.Time) why.History {
-	p := why.Past{Since: since, Alias: name, Nodes: c.collect(ctx, name, pastRequest)}
-	p.Now, p.Services = time.Now(), append([]roster.Service{}, roster.Services(c.View(), nil)...)
+	p := c.pastWith(ctx, c.collect(ctx, name, pastRequest))
+	p.Since, p.Alias = since, name
 	return why.Review(p)
+}
+
+// pastWith adds to the journals of all members what this host knows of the present.
+func (c *Commands) pastWith(ctx context.Context, nodes []why.Node) why.Past {
+	p := why.Past{Nodes: nodes, Unknown: map[string]bool{}}
+	isOtherJournal := func(n why.Node) bool { return n.Address != c.View().Self() && n.Missing == 0 }
+	if !slices.ContainsFunc(nodes, isOtherJournal) {
+		for _, s := range c.Assess(ctx).Services {
+			p.Unknown[s.Name] = s.State == availability.Unknown
+		}
+	}
+	p.Now, p.Services = time.Now(), append([]roster.Service{}, roster.Services(c.View(), nil)...)
+	return p
 }
 
 // reportRequest is whyRequest or pastRequest.

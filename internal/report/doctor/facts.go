@@ -84,6 +84,8 @@ type Hold struct {
 	Since time.Time   `json:"since,omitzero"`
 	Until time.Time   `json:"until,omitzero"` // zero: it ends when an operator ends it
 	Why   string      `json:"why"`            // such as "drained by alice: kernel update"
+	// Spared are the names in which a drain has left its host, because no other one served them.
+	Spared []string `json:"spared,omitempty"`
 }
 
 // The faults of a [Loss]. With "", it was the network, or a hook or unit that took too long.

@@ -25,7 +25,7 @@ var waysOut = map[problem.Code]*problem.Row{
 func (x *search) noteReasons(s Service, impacts []impact) {
 	subject := availability.OfService(s.Name)
 	for _, f := range slices.Concat(faultsOf(impacts), x.faultsOfVoters(s)) {
-		if isDrainOfActive(f, s) {
+		if x.isIdleDrain(f, s) {
 			continue
 		}
 		if !f.harms(subject) {
@@ -77,10 +77,11 @@ func (x *search) noteRemovals(s Service) {
 	}
 }
 
-// isDrainOfActive reports whether a fault is a drain that keeps no host from serving: its host has stayed active.
-func isDrainOfActive(f *fault, s Service) bool {
+// isIdleDrain reports whether a fault is a drain that keeps no host from serving: its host has stayed active, or in the name.
+func (x *search) isIdleDrain(f *fault, s Service) bool {
 	c, _ := s.Candidate(f.Host)
-	return f.Code == problem.Drained.Code && c.HasDuty()
+	spares := func(h Hold) bool { return h.Alias == f.Alias && slices.Contains(h.Spared, s.Name) }
+	return f.Code == problem.Drained.Code && (c.HasDuty() || slices.ContainsFunc(cmp.Or(x.hosts[f.Host], &Host{}).Facts.Holds, spares))
 }
 
 // awaitsFailover reports whether another host would end an outage if it could. None would while the
@@ -156,8 +157,13 @@ func compareUrgency(a, b Finding) int {
 }
 
 // compareCauseFirst orders what has begun an outage before what only prolongs it, and a cause before what clients see of it.
+// A takeover that is under way comes last: its advice is to wait, and the others have something to do.
 func compareCauseFirst(a, b Finding) int {
-	return cmp.Or(compareTrueFirst(b.isSecondary, a.isSecondary), compareTrueFirst(isSymptom(b.Code), isSymptom(a.Code)))
+	return cmp.Or(
+		compareTrueFirst(b.Code == problem.TakingOver.Code, a.Code == problem.TakingOver.Code),
+		compareTrueFirst(b.isSecondary, a.isSecondary),
+		compareTrueFirst(isSymptom(b.Code), isSymptom(a.Code)),
+	)
 }
 
 // isSymptom reports whether a problem only says that client checks fail.

@@ -40,6 +40,9 @@ type Past struct {
 	Nodes      []Node // all members
 	// Services are the aliases as of now; nil: they are not known.
 	Services []roster.Service
+	// Unknown has the services of which the status of this host does not know the state. Its journal has that only
+	// when gossip has found the other hosts dead, and only of its own services.
+	Unknown map[string]bool
 }
 
 // Review returns what the journals have about a time.
@@ -123,7 +126,7 @@ func (t *timeline) stories(p Past) (all []*story) {
 		aliases = []string{p.Alias}
 	}
 	for _, alias := range aliases {
-		s := &story{timeline: t, alias: alias, service: services[alias], known: p.Services != nil}
+		s := &story{timeline: t, alias: alias, service: services[alias], known: p.Services != nil, isUnknown: p.Unknown[alias]}
 		all = append(all, s.read())
 	}
 	return all

@@ -164,7 +164,7 @@ func (s *story) bringUpToDate(o *outage) {
 		return c.Serves() && !slices.ContainsFunc(s.tenures, mayBeDead)
 	})
 	isHarmed := s.lastingRecord((*record).isHarm) != nil || s.isUndelivered()
-	isUnknown := s.lastingRecord(func(r *record) bool { return r.state == availability.Unknown && !r.withdrawn }) != nil
+	isUnknown := s.isUnknown || s.lastingRecord(func(r *record) bool { return r.state == availability.Unknown && !r.withdrawn }) != nil
 	switch removal := s.removedFromLast(); {
 	case removal != nil && o.reasons[0].Code != AliasRemoved:
 		o.to = removal.Time

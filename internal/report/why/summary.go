@@ -30,6 +30,15 @@ func labels(all []roster.Candidate) (names []string) {
 	return names
 }
 
+func (p *present) state() availability.State {
+	return p.Assessment.Standing(availability.OfService(p.Alias)).State
+}
+
+// mayOverlookHosts reports whether a host can have the service without this one hearing of it.
+func (p *present) mayOverlookHosts() bool {
+	return p.isUnknown || slices.ContainsFunc(p.service.Candidates, p.isSilent)
+}
+
 func (p *present) summarize() {
 	if p.Excluded != "" {
 		p.say("THIS HOST IS NOT IN THE CLUSTER: %s.", p.Excluded)
@@ -65,11 +74,11 @@ func (p *present) summarize() {
 // sayServed explains an alias that each healthy node serves.
 func (p *present) sayServed(active []roster.Candidate) {
 	switch {
-	case len(active) > 0 && p.Assessment.Standing(availability.OfService(p.Alias)).State == availability.Down:
+	case len(active) > 0 && p.state() == availability.Down:
 		p.say("%s is published by %s, of %s.", p.Alias, list(labels(active)), count(len(p.service.Candidates), "host"))
 	case len(active) > 0:
 		p.say("%s is served by %s, of %s.", p.Alias, list(labels(active)), count(len(p.service.Candidates), "host"))
-	case slices.ContainsFunc(p.service.Candidates, p.isSilent):
+	case p.mayOverlookHosts():
 		p.say("No host that responds serves %s.", p.Alias)
 	default:
 		p.say("No host serves %s.", p.Alias)
@@ -81,12 +90,14 @@ func (p *present) sayVacancy(outages []*outage) {
 	silent := labels(p.service.Select(p.isSilent))
 	o := last(outages, func(o *outage) bool { return o.lasts() })
 	switch {
-	case p.Assessment.Standing(availability.OfService(p.Alias)).State == availability.Degraded:
+	case p.state() == availability.Degraded:
 		p.say("No host has finished taking over %s.", p.Alias)
 	case len(silent) == 1:
 		p.say("This host hears of no host on which %s is active. %s may be active: it does not respond.", p.Alias, silent[0])
 	case len(silent) > 1:
 		p.say("This host hears of no host on which %s is active. %s may be active: they do not respond.", p.Alias, strings.Join(silent, " or "))
+	case p.isUnknown:
+		p.say("This host hears of no host on which %s is active.", p.Alias)
 	case o != nil && !o.unsure && (!o.atMost || p.vacantSince(o).After(o.from)): // a last sign of life dates no release
 		p.say("%s has been active on no host %s.", p.Alias, p.since(p.vacantSince(o)))
 	default:
@@ -149,7 +160,7 @@ func (p *present) sayProspects() {
 		p.sayChoice()
 	case p.isOccupied():
 		p.say("No host takes over while another machine answers for the virtual IP.")
-	case !found && slices.ContainsFunc(p.service.Candidates, p.isSilent):
+	case !found && p.mayOverlookHosts():
 		p.say("No host that responds can take over now.")
 	case !found:
 		p.say("No host can take over now.")

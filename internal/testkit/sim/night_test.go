@@ -36,6 +36,7 @@ func (n *night) pass() {
 	for range 8 {
 		n.change()
 		n.watch(n.pause())
+		n.judgeCutOffHosts()
 		if n.random.IntN(4) == 0 {
 			n.judgeHistory()
 		}

@@ -3,6 +3,7 @@ package sim_test
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,26 @@ func TestOnlyStoppedHostOfNameKnows(t *testing.T) {
 		n.repair(first)
 		n.watch(15 * time.Second)
 		n.wantHistory("was down for up to", "whether server-01 served")
+	})
+}
+
+// A drain leaves the last host in the name. So it is no reason of the outage that follows, and undrain would not end that.
+func TestDrainOfLastHostIsNoReason(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[1])
+		n.watch(10 * time.Second)
+		n.inject(hostDrain, n.Hosts[0])
+		crash := n.inject(serviceCrash, n.Hosts[0])
+		n.watch(10 * time.Second)
+		said := strings.Join(n.Hosts[1].Core().Assess(n.t.Context()).Verdict().Explanation(), "\n")
+		if strings.Contains(said, "drain") || !strings.Contains(said, "Cause: the check") {
+			n.wrong("the status says:\n%s", said)
+		}
+		n.repair(crash)
+		n.watch(10 * time.Second)
+		if n.outcome() != clientServed {
+			n.wrong("the drain keeps clients away")
+		}
 	})
 }
 

@@ -1,0 +1,87 @@
+package sim_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/testkit/sim"
+)
+
+// This file asks the hosts that run, and have lost the others. An operator does not know that when logging in.
+
+// judgeCutOffHosts judges those that a fault of the night keeps away.
+func (n *night) judgeCutOffHosts() {
+	for _, h := range n.Hosts {
+		if h.Running() && n.has(h, absences...) {
+			n.judgeAgreement(h)
+		}
+	}
+}
+
+// judgeAgreement requires one answer of a host: while its status does not know the state, no other report has a lasting outage.
+func (n *night) judgeAgreement(h *sim.Host) {
+	if standingOn(n.t, h).State != availability.Unknown {
+		return
+	}
+	past := historyOn(n.t, h, sim.Service, n.begin)
+	now, err := h.Core().Why(n.t.Context(), sim.Service)
+	if err != nil || standingOn(n.t, h).State != availability.Unknown {
+		return
+	}
+	if slices.ContainsFunc(past.Periods, func(p availability.Period) bool { return p.State == availability.Down && p.To.IsZero() }) {
+		n.wrong("%s does not know the state, and its history says:\n%s", nameOf(h), past.Text())
+	}
+	summary := strings.Join(now.Summary, " ")
+	for _, claim := range []string{"active on no host", "No host serves", "counted as down"} {
+		if strings.Contains(summary, claim) {
+			n.wrong("%s does not know the state, and says: %s", nameOf(h), summary)
+		}
+	}
+}
+
+// Two hosts are stopped, and come back with a new key. The third one has heard only their goodbyes.
+func TestHostIsLeftWithOldKey(t *testing.T) {
+	for _, setup := range []nightSetup{plainSetup, exclusiveSetup} {
+		for _, size := range []layout{trio, pairAndThird} {
+			t.Run(fmt.Sprint(setup.name, size), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					n := newNight(t, setup, size, false, 1)
+					defer n.Stop()
+					changed, left := n.Hosts[:2], n.Hosts[2]
+					for _, h := range changed {
+						h.Shutdown()
+						h.Edit(func(cfg *config.Config) { cfg.AuthKeys = []string{newKey} })
+					}
+					for _, h := range changed {
+						h.Start()
+					}
+					time.Sleep(30 * time.Second)
+					n.Within(time.Second, "the others serve", findsState(t, changed[0], availability.Up))
+					n.Within(time.Second, "it cannot know that", findsState(t, left, availability.Unknown))
+					n.judgeAgreement(left)
+				})
+			})
+		}
+	}
+}
+
+// A host without the service restarts while it is cut off. It must not deny that the cluster has such a service.
+func TestNameOfUnmetHosts(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		third := n.Hosts[2]
+		n.inject(switchFault, third)
+		n.repair(n.inject(daemonStop, third))
+		for range 4 {
+			if _, err := third.Core().Why(n.t.Context(), sim.Service); !strings.HasPrefix(fmt.Sprint(err), "this host knows no service") {
+				n.wrong("it says: %v", err)
+			}
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
