@@ -25,6 +25,8 @@ type Test struct {
 	Failures int
 	Since    time.Time
 	Error    string
+	// FromFirst reports that the host has got only failures since it began to test there, so the fault can be older than Since.
+	FromFirst bool
 	// Answered reports that the error is about what a server has sent.
 	Answered bool
 	// Glitches is the count of its [Glitches], and GlitchError their error.
@@ -83,7 +85,7 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	}
 	switch {
 	case isConfirmed && allAgree: // the testers have no fault, so the problem names none
-		shown := slices.MaxFunc(failing, bySince)
+		shown := datingTest(failing)
 		all = append(all, ofAll.With(c.arguments(shown, nil)).Because(c.faults(shown)))
 	case isConfirmed:
 		shown := slices.MinFunc(failing, bySince)
@@ -141,7 +143,7 @@ func (c ClientCheck) Contradiction(stands bool) []problem.Problem {
 func (c ClientCheck) listenerDown(failing []Test) problem.Problem {
 	since := c.ListenerSince
 	if len(failing) > 0 {
-		since = slices.MaxFunc(failing, bySince).Since
+		since = datingTest(failing).Since
 	}
 	return problem.TestedListenerDown.With(c.arguments(Test{Since: since}, nil))
 }
@@ -173,6 +175,14 @@ func (c ClientCheck) arguments(shown Test, tests []Test) problem.Tests {
 		a.Peers = append(a.Peers, t.Tester)
 	}
 	return a
+}
+
+// datingTest returns the one of some failing tests since which no host has got the service. A host that joins them later does not shorten that time.
+func datingTest(failing []Test) Test {
+	if sawBeginning := selectTests(failing, func(t Test) bool { return !t.FromFirst }); len(sawBeginning) > 0 {
+		return slices.MaxFunc(sawBeginning, bySince)
+	}
+	return slices.MinFunc(failing, bySince)
 }
 
 func bySince(a, b Test) int { return a.Since.Compare(b.Since) }

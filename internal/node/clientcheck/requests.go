@@ -49,6 +49,8 @@ type result struct {
 	Failures   int           `json:"failures,omitempty"`
 	FailingFor time.Duration `json:"failing_for,omitempty"`
 	Error      string        `json:"error,omitempty"`
+	// FromFirst reports that no test of the series has succeeded before them.
+	FromFirst bool `json:"from_first,omitempty"`
 	// Answered reports that the server has answered the latest test that failed.
 	Answered bool `json:"answered,omitempty"`
 	// Glitches counts how often tests have lately failed between two that succeeded. GlitchError is that of the latest one.

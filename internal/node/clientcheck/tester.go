@@ -239,6 +239,7 @@ func (s *series) result(now time.Time, proven string) result {
 	}
 	if s.err != nil {
 		r.Failures, r.FailingFor, r.Error = s.failures, now.Sub(s.failingSince), s.err.Error()
+		r.FromFirst = s.succeedingSince.IsZero()
 		r.Answered = check.IsAnswered(s.err) && !errors.Is(s.err, context.DeadlineExceeded) // the beginning of an answer names nothing
 	}
 	return r

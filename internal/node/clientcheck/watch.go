@@ -136,7 +136,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 		r := w.replies[tester]
 		tested.Tests = append(tested.Tests, availability.Test{
 			Tester: tester, Refusal: r.Refusal, Proven: r.Check == m.proven || w.proves(r.Check),
-			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), Error: r.Error, Answered: r.Answered,
+			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), FromFirst: r.FromFirst, Error: r.Error, Answered: r.Answered,
 			Glitches: r.Glitches, GlitchError: r.GlitchError,
 		})
 	}

@@ -174,7 +174,10 @@ func awaitsTest(f doctor.Finding) bool { return f.Code == problem.StillUnreached
 
 // judgeLength judges the headline of an outage.
 func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
-	if !v.OrEarlier && n.failedAlways(v.Since.Add(-inexact), v.Since) {
+	beganInSplit := slices.ContainsFunc(n.faults, func(f *nightFault) bool { // see docs/limits.md
+		return f.trouble == uplinkLoss && f.from.Before(v.Since) && f.to.After(v.Since)
+	})
+	if !v.OrEarlier && !beganInSplit && n.failedAlways(v.Since.Add(-inexact), v.Since) {
 		n.wrong("the outage is older")
 	}
 	if served := n.timeOf(v.Since, now, clientServed); !v.OrLater && served > max(3*time.Second, now.Sub(v.Since)/10) {
