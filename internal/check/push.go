@@ -46,7 +46,7 @@ func (p *Push) Retire() { close(p.retired) }
 
 // Probe waits for the next report and returns its result.
 func (p *Push) Probe(ctx context.Context) error {
-	noReport := func() error { return rewordedError{fmt.Sprintf("no report for %v", p.ttl), ctx.Err()} }
+	noReport := func() error { return rewordedError{fmt.Sprintf("no report within %v", p.ttl), ctx.Err()} }
 	if ctx.Err() != nil {
 		// On a busy machine a probe can start late. Its result is ignored then, so leave
 		// the report to the next one.

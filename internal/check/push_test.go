@@ -41,7 +41,7 @@ func TestPush(t *testing.T) {
 		}
 		got = probe()
 		time.Sleep(10 * time.Second)
-		if err := <-got; !errors.Is(err, context.DeadlineExceeded) || err.Error() != "no report for 10s" {
+		if err := <-got; !errors.Is(err, context.DeadlineExceeded) || err.Error() != "no report within 10s" {
 			t.Errorf("got %v", err)
 		}
 		// A report that no probe took is not used later.

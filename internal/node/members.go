@@ -88,11 +88,20 @@ func (c *Core) noteDeaf() { c.journal.Add(journal.Entry{Event: journal.Deaf}) }
 // noteStarts tells which hosts have begun to serve a name.
 func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {
 	serves := func(e catalog.Entry) bool { return isActive(e.Record) && canServe(e.Record) }
+	staysHere := slices.ContainsFunc(was.Of(v.Self()), serves) && slices.ContainsFunc(is.Of(v.Self()), serves)
 	for _, e := range is.Entries() {
-		if serves(e) && !slices.ContainsFunc(was.Of(e.Owner), serves) {
+		begins := serves(e) && !slices.ContainsFunc(was.Of(e.Owner), serves)
+		if begins || staysHere && revealsRival(e, was, is.Of(v.Self())[0]) {
 			c.NoteStart(is.Name(), e.Owner == v.Self())
 		}
 	}
+}
+
+// revealsRival reports whether an entry is the news that its host has taken over after this one. At the end
+// of a split, it can have yielded again before this host sees it serve.
+func revealsRival(e catalog.Entry, was *catalog.Name, own catalog.Entry) bool {
+	isKnown := func(before catalog.Entry) bool { return before.Activated == e.Activated }
+	return e.Activated > own.Activated && !slices.ContainsFunc(was.Of(e.Owner), isKnown)
 }
 
 // noteOthers notes what changed on other nodes that are or were active for an alias of this one:

@@ -113,7 +113,7 @@ func TestPushCheck(t *testing.T) {
 		expect(true, "after almost two ttls of silence")
 		time.Sleep(time.Millisecond)
 		expect(false, "after two ttls of silence")
-		if len(log.Lines(`health condition changed: web: unhealthy`)) == 0 || len(log.Lines("no report for 30s")) == 0 {
+		if len(log.Lines(`health condition changed: web: unhealthy`)) == 0 || len(log.Lines("no report within 30s")) == 0 {
 			t.Errorf("the log does not say why: %s", log)
 		}
 

@@ -21,7 +21,7 @@ func (s Sight) isIsolated() bool {
 		switch {
 		case h.Own:
 			own = h.Address
-		case h.IsSilent():
+		case h.IsSilent(), s.Unanswered[h.Address]:
 			silent++
 		case !h.IsGone():
 			return false

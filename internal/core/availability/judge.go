@@ -24,6 +24,8 @@ type Sight struct {
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
+	// Unanswered has the hosts without heartbeats that have not answered the latest request. They count as silent only seconds later.
+	Unanswered map[netip.Addr]bool
 	// Occupied has the services for whose virtual IPs a machine answers to a standby that would take over,
 	// or to a tester that does not hear the active host.
 	Occupied map[string]bool

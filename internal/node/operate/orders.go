@@ -331,7 +331,6 @@ func (c *Commands) ownAliases(name string) ([]string, error) {
 func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owner, begin time.Time) control.Step {
 	changing := time.Now() // when a node was taking over or releasing the duty last
 	watch := &targetWatch{alias: name, target: wanted}
-	notYet := control.Step{Alias: name, Text: "NOT MOVED yet: mrkmctl why " + string(shell.Word(name)), Failed: true}
 	for {
 		view := c.View()
 		idle := !wanted.IsValid() && time.Since(changing) >= idleTime // the others may not respond
@@ -351,7 +350,7 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 			}
 		}
 		if idle {
-			return notYet
+			return c.notMovedYet(name)
 		}
 		interval := idleTime
 		if wanted.IsValid() {
@@ -365,9 +364,18 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 		case <-view.Superseded():
 		case <-time.After(interval):
 		case <-ctx.Done():
-			return notYet
+			return c.notMovedYet(name)
 		}
 	}
+}
+
+// notMovedYet is the result of a move that no host has completed. It must not sound as if the service had stayed.
+func (c *Commands) notMovedYet(name string) control.Step {
+	text := "NOT MOVED yet"
+	if !slices.ContainsFunc(c.service(name).Candidates, isActive) {
+		text += ", and NO HOST IS KNOWN TO SERVE IT"
+	}
+	return control.Step{Alias: name, Text: text + ": mrkmctl why " + string(shell.Word(name)), Failed: true}
 }
 
 // freeze keeps a duty where it is, or ends that, on all living nodes that have the alias.

@@ -52,9 +52,10 @@ func (a Assessment) Own() netip.Addr {
 // The subjects that a fault harms are among its effects, so they pass to the fault that explains it.
 func (x *search) judgeSubjects() {
 	sight := availability.Sight{Services: x.Services, Occupied: x.occupied, Untold: map[netip.Addr]bool{}}
-	sight.Outside = x.isOutside() || x.JustStarted
+	sight.Outside, sight.Unanswered = x.isOutside() || x.JustStarted, map[netip.Addr]bool{}
 	for _, h := range x.Hosts {
 		sight.Hosts = append(sight.Hosts, h.Host)
+		sight.Unanswered[h.Address] = h.Unanswered && h.IsAlive() && !h.Watched
 		sight.Untold[h.Address] = h.Untold != nil || h.Own && x.JustStarted // it has not found its problems again yet
 	}
 	sight.ResolverOf, sight.Silent = map[netip.Addr][]string{}, x.lastHeartbeats()

@@ -109,6 +109,16 @@ func (s *story) isolationText(o *outage, when span) string {
 		exactly(when.length(s.now)), s.name(o.next.node))
 }
 
+// mayEndInCut reports whether the host that ended the outage of a name was missed right after that. Without heartbeats,
+// such a silence is dated seconds late, so no client may have reached that host.
+func (s *story) mayEndInCut(o *outage) bool {
+	if !s.dutiless || o.next == nil {
+		return false
+	}
+	soon := o.to.Add(estimateLags)
+	return s.silencesOf(o.next.node, span{soon, soon}) != nil
+}
+
 // endsInIsolation reports whether the host that ended an outage heard none of several others then. Clients may not have reached it either.
 // That only takes the upper limit from a length, so it needs no proof that the others ran.
 func (s *story) endsInIsolation(o *outage) bool {

@@ -236,7 +236,8 @@ func (s *story) unproved() (all []*outage) {
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
 	wasDegraded := followsDegradation(s.allRecords(), o.from)
-	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || s.mayFollowCut(o) || s.endsInIsolation(o) || first.row().NoticedLate || wasDegraded {
+	isBesideCut := s.mayFollowCut(o) || s.mayEndInCut(o) || s.endsInIsolation(o)
+	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || isBesideCut || first.row().NoticedLate || wasDegraded {
 		return true
 	}
 	if slices.ContainsFunc(during(s.timeline.events[s.alias], span{o.to, o.to}.widened(moment)), (*Event).dropsCheck) {

@@ -189,7 +189,7 @@ func (n *night) judgeHistory() why.History {
 	h := n.anyHost()
 	past := historyOn(n.t, h, sim.Service, n.begin)
 	for _, in := range past.Incidents {
-		if !n.isInUntoldSplit(in.Begin, past) {
+		if !n.isInUntoldSplit(in.Begin, past) && (in.Times < 2 || !n.isInUntoldSplit(in.End, past)) {
 			n.judgeIncident(in, past)
 		}
 	}

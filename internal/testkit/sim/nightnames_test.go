@@ -118,6 +118,25 @@ func TestOnlyStoppedHostOfNameKnows(t *testing.T) {
 	})
 }
 
+// A host is repaired, and cut off before its check has passed twice. The end that it records is none for clients.
+func TestHostOfNameRecoversBehindCut(t *testing.T) {
+	for outage := 4 * time.Second; outage < 8*time.Second; outage += 300 * time.Millisecond { // gossip probes in turn
+		nightOfName(t, trio, func(n *night) {
+			n.deploy(serviceCrash)
+			n.watch(outage)
+			n.repair(n.lasting()[0])
+			time.Sleep(time.Second)
+			n.inject(switchFault, n.Hosts[0])
+			for _, fault := range n.lasting() {
+				n.watch(7 * time.Second)
+				n.repair(fault)
+			}
+			n.watch(20 * time.Second)
+			n.judgeHistory()
+		})
+	}
+}
+
 // A drain leaves the last host in the name. So it is no reason of the outage that follows, and undrain would not end that.
 func TestDrainOfLastHostIsNoReason(t *testing.T) {
 	nightOfName(t, pair, func(n *night) {

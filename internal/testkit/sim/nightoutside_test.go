@@ -19,9 +19,32 @@ import (
 func (n *night) judgeCutOffHosts() {
 	for _, h := range n.Hosts {
 		if h.Running() && n.has(h, absences...) {
+			n.judgeAlarm(h)
 			n.judgeAgreement(h)
 		}
 	}
+}
+
+// judgeAlarm lets no host that has lost several others at once call a service down while those serve it.
+func (n *night) judgeAlarm(h *sim.Host) {
+	isDown := standingOn(n.t, h).State == availability.Down
+	isAlone := len(n.present(n.Hosts)) > 1 && !n.has(h, uplinkLoss)
+	if isDown && isAlone && n.servedAlways(time.Now().Add(-faultShows), time.Now()) {
+		n.wrong("%s is cut off, and calls the service down", nameOf(h))
+	}
+}
+
+// The active host is cut off, and asked before gossip finds the voter dead of which it has no heartbeats.
+func TestCutOffHostMissesVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, exclusiveSetup, pairAndThird, false, 1)
+		defer n.Stop()
+		n.inject(switchFault, n.Hosts[0])
+		time.Sleep(7 * time.Second)
+		if state := standingOn(t, n.Hosts[0]).State; state != availability.Unknown || n.outcome() != clientServed {
+			n.wrong("it says %v, and the client %s", state, n.outcome())
+		}
+	})
 }
 
 // judgeAgreement requires one answer of a host: while its status does not know the state, no other report has a lasting outage.
