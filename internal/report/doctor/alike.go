@@ -100,6 +100,28 @@ func distinctCauses(findings []Finding) (causes []Finding) {
 	return causes
 }
 
+// foldHosts returns one finding for all whose texts differ only in the name of their host. It needs only what the API has of them.
+func foldHosts(findings []Finding) (all []Finding) {
+	type likeness struct {
+		severity problem.Severity
+		words    string
+	}
+	places := map[likeness]int{}
+	for _, f := range findings {
+		if f.Host == "" {
+			all = append(all, f)
+			continue
+		}
+		like := likeness{f.Severity(), strings.ReplaceAll(f.Text+"\n"+f.Remedy, f.Host, "{host}")}
+		if i, isKnown := places[like]; isKnown && all[i].Host != f.Host {
+			all[i].SameOn = append(all[i].SameOn, f.Host)
+		} else {
+			places[like], all = len(all), append(all, f)
+		}
+	}
+	return all
+}
+
 // repeats reports whether a finding says of its host what another one says of another host.
 func (f Finding) repeats(other Finding) bool {
 	if f.Host == "" || other.Host == "" || f.Host == other.Host {

@@ -57,6 +57,7 @@ func (d Diagnosis) Text() string {
 	if d.Headline != "" {
 		parts = append(parts, d.Headline+"\n")
 	}
+	findings := foldHosts(d.Findings)
 	for _, part := range []struct {
 		title string
 		has   problem.Severity
@@ -67,9 +68,13 @@ func (d Diagnosis) Text() string {
 		{"Unknown:\n", problem.Unknown},
 	} {
 		text := part.title
-		for _, f := range d.Findings {
-			if f.Severity() == part.has {
-				text += fmt.Sprintf("  %s\n    %s\n", f.with(f.Text), f.Remedy)
+		for _, f := range findings {
+			if f.Severity() != part.has {
+				continue
+			}
+			text += fmt.Sprintf("  %s\n    %s\n", f.with(f.Text), f.Remedy)
+			if f.SameOn != nil {
+				text += "    The same on " + strings.Join(f.SameOn, ", ") + ".\n"
 			}
 		}
 		if text != part.title {

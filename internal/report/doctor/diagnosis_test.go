@@ -1,0 +1,32 @@
+package doctor_test
+
+import (
+	"testing"
+
+	"murakumo/internal/report/doctor"
+)
+
+func TestEqualFaultsOfHostsStandOnce(t *testing.T) {
+	finding := func(host, detail string) doctor.Finding {
+		return doctor.Finding{Host: host, Severe: true, Text: "verify fails on " + host + ": " + detail, Remedy: "Repair it on " + host + "."}
+	}
+	urgent := finding("srv5", "not found")
+	urgent.Down = true
+	d := doctor.Diagnosis{Findings: []doctor.Finding{
+		urgent, finding("srv1", "not found"), finding("srv2", "denied"), finding("srv3", "not found"), finding("srv4", "not found"),
+	}}
+	const want = `Critical:
+  verify fails on srv5: not found
+    Repair it on srv5.
+
+Warning:
+  verify fails on srv1: not found
+    Repair it on srv1.
+    The same on srv3, srv4.
+  verify fails on srv2: denied
+    Repair it on srv2.
+`
+	if got := d.Text(); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
