@@ -31,13 +31,6 @@ func (s Sight) isIsolated() bool {
 	return silent > 1 || slices.ContainsFunc(s.Problems, explains)
 }
 
-// hasStartedAlone reports whether the host that looks hears no other one, and remembers one that it has not met since its start.
-func (s Sight) hasStartedAlone() bool {
-	isHeard := func(h roster.Host) bool { return !h.Own && h.IsAlive() }
-	isAwaited := func(h roster.Host) bool { return h.Unmet && !h.IsGone() }
-	return !slices.ContainsFunc(s.Hosts, isHeard) && slices.ContainsFunc(s.Hosts, isAwaited)
-}
-
 // unheardHosts returns the hosts that know that no other host gets their packets, with the indexes of the problems that say so.
 func (s Sight) unheardHosts() map[netip.Addr][]int {
 	all := s.muteHosts()

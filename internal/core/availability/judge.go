@@ -24,7 +24,7 @@ type Sight struct {
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
-	// Unanswered has the hosts without heartbeats that have not answered the latest request. They count as silent only seconds later.
+	// Unanswered has the hosts without heartbeats that do not answer since another one has fallen silent. They count as silent only seconds later.
 	Unanswered map[netip.Addr]bool
 	// Occupied has the services for whose virtual IPs a machine answers to a standby that would take over,
 	// or to a tester that does not hear the active host.
@@ -283,10 +283,11 @@ func (j judge) vacant(s roster.Service) Standing {
 // mayBeServedUnheard reports whether the machine that answers for a virtual IP can be a host of which only
 // the gossip or the daemon has failed. It can have taken over since, unless that needs a lease.
 func (j judge) mayBeServedUnheard(s roster.Service) bool {
+	mayHaveIt := func(h roster.Host) bool { return h.Unmet && !h.IsGone() } // the hosts that are heard may not have met it either
 	mayServe := func(c roster.Candidate) bool {
 		return c.IsSilent() && c.Healthy && (s.IsLastActive(c) || !s.IsExclusive())
 	}
-	return j.Occupied[s.Name] && (j.hasStartedAlone() || slices.ContainsFunc(s.Candidates, mayServe))
+	return j.Occupied[s.Name] && (slices.ContainsFunc(j.Hosts, mayHaveIt) || slices.ContainsFunc(s.Candidates, mayServe))
 }
 
 // isBlind reports whether the host that looks cannot know if another one serves: it has lost the link

@@ -96,7 +96,7 @@ func TestJudge(t *testing.T) {
 		"silent, and its VIP answers": {Sight{Services: orphan, Occupied: occupied}, service, Unknown},
 		"a stranger has the VIP":      {Sight{Services: web(as(own, roster.Standby)), Occupied: occupied}, service, Down},
 		"or a host that it remembers": {Sight{Services: web(as(own, roster.Standby)), Hosts: []roster.Host{own, {Unmet: true}}, Occupied: occupied}, service, Unknown},
-		"not if it hears others":      {Sight{Services: web(as(own, roster.Standby)), Hosts: append(three[:2:2], roster.Host{Unmet: true}), Occupied: occupied}, service, Down},
+		"also if it hears others":     {Sight{Services: web(as(own, roster.Standby)), Hosts: append(three[:2:2], roster.Host{Unmet: true}), Occupied: occupied}, service, Unknown},
 		"or a silent standby":         {Sight{Services: web(as(own, roster.Standby), as(dead(b), roster.Standby)), Occupied: occupied}, service, Unknown},
 
 		"resolver at the VIP":       {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},

@@ -30,8 +30,8 @@ func SystemError(line string) string {
 // Other paths can be those of a URL, or a key in base64.
 var file = regexp.MustCompile(`(?:^|[\s"'(\[])(/(?:etc|var|run|usr|srv|opt|mnt|dev|home)/[\w./@-]*\w(?::\d+)?)`)
 
-// request matches the first line of an HTTP request.
-var request = regexp.MustCompile(`[A-Z]+ /\S* HTTP/\d`)
+// request matches the first line of an HTTP request, also a malformed one.
+var request = regexp.MustCompile(`[A-Z]+ /\S* HTTP/\d| HTTP/\d(?:\.\d)?"| HTTP/1\.`)
 
 // A line has at most maxFiles, each of up to maxPath bytes. Reasons are sent to other hosts.
 const maxFiles, maxPath = 2, 100

@@ -46,8 +46,10 @@ func (all *polls) next(tester netip.Addr) *poll {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	waiting := all.busy[tester]
-	if all.busy[tester] = nil; waiting == nil {
+	if waiting == nil {
 		delete(all.busy, tester)
+	} else {
+		all.busy[tester] = nil
 	}
 	return waiting
 }

@@ -178,11 +178,15 @@ func (c *Commands) hearing() map[netip.Addr]bool {
 
 // sparedNames returns [doctor.Hold.Spared] for the drain of an alias, or of all ("").
 func (c *Commands) sparedNames(drained string, withdrawn []string) (all []string) {
-	for _, s := range c.ownServices() {
-		own, _ := s.Candidate(c.View().Self())
-		isDrained := drained == "" || drained == s.Name
-		if isDrained && own.Form != roster.Single && !slices.Contains(withdrawn, s.Name) && len(all) < maxHarms {
-			all = append(all, s.Name)
+	names := []string{drained}
+	if drained == "" {
+		names, _ = c.ownAliases("") // only a name can be wrong
+	}
+	hasNoActiveHost := func(e catalog.Entry) bool { return roster.FormOf(e.Record) != roster.Single }
+	for _, name := range names {
+		own := c.View().Name(name).Of(c.View().Self())
+		if slices.ContainsFunc(own, hasNoActiveHost) && !slices.Contains(withdrawn, name) && len(all) < maxHarms {
+			all = append(all, name)
 		}
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"murakumo/internal/core/problem"
 )
@@ -100,10 +101,12 @@ func distinctCauses(findings []Finding) (causes []Finding) {
 	return causes
 }
 
-// foldHosts returns one finding for all whose texts differ only in the name of their host. It needs only what the API has of them.
+// foldHosts returns one finding for all that began together, and whose texts differ only in the name of their host.
+// It needs only what the API has of them.
 func foldHosts(findings []Finding) (all []Finding) {
 	type likeness struct {
 		severity problem.Severity
+		service  string
 		words    string
 	}
 	places := map[likeness]int{}
@@ -112,14 +115,26 @@ func foldHosts(findings []Finding) (all []Finding) {
 			all = append(all, f)
 			continue
 		}
-		like := likeness{f.Severity(), strings.ReplaceAll(f.Text+"\n"+f.Remedy, f.Host, "{host}")}
-		if i, isKnown := places[like]; isKnown && all[i].Host != f.Host {
+		like := likeness{f.Severity(), f.Alias, withoutName(f.Text+"\n"+f.Remedy, f.Host)}
+		if i, isKnown := places[like]; isKnown && all[i].Host != f.Host && all[i].Since.Sub(f.Since).Abs() <= time.Minute {
 			all[i].SameOn = append(all[i].SameOn, f.Host)
 		} else {
 			places[like], all = len(all), append(all, f)
 		}
 	}
 	return all
+}
+
+// wholeName matches a word, a name, an address or a path.
+var wholeName = regexp.MustCompile(`[\w/]+(?:[-.:@]+[\w/]+)*`)
+
+func withoutName(text, name string) string {
+	return wholeName.ReplaceAllStringFunc(text, func(word string) string {
+		if word == name {
+			return ""
+		}
+		return word
+	})
 }
 
 // repeats reports whether a finding says of its host what another one says of another host.

@@ -13,7 +13,8 @@ func TestEqualFaultsOfHostsStandOnce(t *testing.T) {
 	urgent := finding("srv5", "not found")
 	urgent.Down = true
 	d := doctor.Diagnosis{Findings: []doctor.Finding{
-		urgent, finding("srv1", "not found"), finding("srv2", "denied"), finding("srv3", "not found"), finding("srv4", "not found"),
+		urgent, finding("srv1", "not found"), finding("srv2", "srv2-key"), finding("srv3", "not found"), finding("srv4", "not found"),
+		finding("srv6", "srv6-key"),
 	}}
 	const want = `Critical:
   verify fails on srv5: not found
@@ -23,8 +24,10 @@ Warning:
   verify fails on srv1: not found
     Repair it on srv1.
     The same on srv3, srv4.
-  verify fails on srv2: denied
+  verify fails on srv2: srv2-key
     Repair it on srv2.
+  verify fails on srv6: srv6-key
+    Repair it on srv6.
 `
 	if got := d.Text(); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)

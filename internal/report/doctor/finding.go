@@ -38,7 +38,7 @@ type Finding struct {
 	OrEarlier bool `json:"or_earlier,omitempty"`
 	// Aliases are the services that have the same fault, if there are several. Alias is the first one.
 	Aliases []string `json:"aliases,omitempty"`
-	// SameOn are further hosts with the same fault. Only the causes of a verdict have them.
+	// SameOn are further hosts with the same fault. In the API, only the causes of a verdict have them.
 	SameOn []string `json:"same_on,omitempty"`
 	// EndsOutage reports that its remedy ends an outage at once.
 	EndsOutage bool `json:"ends_outage,omitempty"`

@@ -172,7 +172,7 @@ func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service,
 		switch {
 		case strings.Contains(f.Remedy, offer):
 		case isOfUpstream:
-			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". A standby helps only if it has other DNS servers, or another way to them. " + offer
+			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". A standby helps unless the DNS servers fail for it, too. " + offer
 		default:
 			f.Remedy = "DNS has no known fault on the standbys. " + offer + ". " + f.Remedy
 		}

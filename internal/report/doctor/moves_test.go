@@ -38,7 +38,7 @@ func TestResolverAtVirtualIP(t *testing.T) {
 func TestMoveIsNoCureForSharedFaults(t *testing.T) {
 	const uses = ` {"resolver":true,"resolver_of":["shop"]}`
 	for code, end := range map[string]string{
-		"no-names":     "or another way to them. To try one: mrkmctl move shop",
+		"no-names":     "fail for it, too. To try one: mrkmctl move shop",
 		"rate-limited": "",
 	} {
 		s := newStory(t)

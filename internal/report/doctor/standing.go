@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
 )
 
 // This file lets package availability judge the cluster, and gives each state its findings.
@@ -48,14 +49,28 @@ func (a Assessment) Own() netip.Addr {
 	return netip.Addr{}
 }
 
+// unansweredSinceLoss returns [availability.Sight.Unanswered]. Long after a loss, a missed reply says nothing about it.
+func (x *search) unansweredSinceLoss() map[netip.Addr]bool {
+	isJustLost := func(h Host) bool {
+		return h.Contact == roster.Silent || h.IsSilent() && x.Now.Sub(h.Since) < datedWithin
+	}
+	if !slices.ContainsFunc(x.Hosts, isJustLost) {
+		return nil
+	}
+	all := map[netip.Addr]bool{}
+	for _, h := range x.Hosts {
+		all[h.Address] = h.Unanswered && h.IsAlive() && !h.Watched
+	}
+	return all
+}
+
 // judgeSubjects finds the state of each subject, while each problem is still a fault of its own.
 // The subjects that a fault harms are among its effects, so they pass to the fault that explains it.
 func (x *search) judgeSubjects() {
 	sight := availability.Sight{Services: x.Services, Occupied: x.occupied, Untold: map[netip.Addr]bool{}}
-	sight.Outside, sight.Unanswered = x.isOutside() || x.JustStarted, map[netip.Addr]bool{}
+	sight.Outside, sight.Unanswered = x.isOutside() || x.JustStarted, x.unansweredSinceLoss()
 	for _, h := range x.Hosts {
 		sight.Hosts = append(sight.Hosts, h.Host)
-		sight.Unanswered[h.Address] = h.Unanswered && h.IsAlive() && !h.Watched
 		sight.Untold[h.Address] = h.Untold != nil || h.Own && x.JustStarted // it has not found its problems again yet
 	}
 	sight.ResolverOf, sight.Silent = map[netip.Addr][]string{}, x.lastHeartbeats()

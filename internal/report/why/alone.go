@@ -47,3 +47,21 @@ func (t *timeline) goesMissingIn(host netip.Addr, when span) bool {
 	isLoss := func(e *Event) bool { return e.is(journal.Lost) && e.Entry.Peer == host }
 	return t.runs[host] == nil && (t.nodes[host].Missing == NoResponse || slices.ContainsFunc(during(t.events[""], when), isLoss))
 }
+
+// splitAtIsolation keeps the part of a lasting outage that a host has recorded while it could know the state. Only the rest is unsure.
+func (s *story) splitAtIsolation(o *outage) []*outage {
+	recorded := o.from
+	for _, r := range s.serviceRecords() {
+		if r.isDown() && r.widened(unnoticed).has(recorded) {
+			recorded = latest(recorded, earliest(r.to, s.now))
+		}
+	}
+	known := span{o.from, recorded.Add(-calm)} // it needs that long to notice its isolation
+	if known.length(s.now) < calm || o.unseen != nil {
+		return []*outage{o}
+	}
+	before := &outage{span: known, atMost: o.atMost, outlastsWatch: true}
+	before.reasons = slices.Concat(o.reasons[:1], selected(o.reasons[1:], func(r Reason) bool { return r.Time.Before(known.to) }))
+	o.from, o.continues = known.to, before
+	return []*outage{before, o}
+}

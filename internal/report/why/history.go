@@ -126,7 +126,7 @@ func (t *timeline) stories(p Past) (all []*story) {
 		aliases = []string{p.Alias}
 	}
 	for _, alias := range aliases {
-		s := &story{timeline: t, alias: alias, service: services[alias], known: p.Services != nil, isUnknown: p.Unknown[alias]}
+		s := &story{timeline: t, alias: alias, service: services[alias], known: p.Services != nil, isStateUnknown: p.Unknown[alias]}
 		all = append(all, s.read())
 	}
 	return all

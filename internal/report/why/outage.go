@@ -84,6 +84,9 @@ type outage struct {
 	unsure  bool     // a host may have served unseen
 	atMost  bool     // it may have begun later, or ended earlier
 	unseen  []*lapse // the parts in which that is so
+	// outlastsWatch reports that only its knowledge has ended, and continues is such an outage before an unsure one: see [story.splitAtIsolation].
+	outlastsWatch bool
+	continues     *outage
 }
 
 // noticeable is longer than a planned move takes.
@@ -116,7 +119,11 @@ func (s *story) outages() []*outage {
 		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o)
 	}
 	if o := last(all, (*outage).lasts); o != nil {
+		wasSure := !o.unsure
 		s.bringUpToDate(o)
+		if wasSure && o.unsure {
+			all = slices.Concat(all[:len(all)-1], s.splitAtIsolation(o))
+		}
 	}
 	return selected(all, func(o *outage) bool { return o.isNoticeable(s.now) && o.to.After(horizon) })
 }
@@ -148,7 +155,7 @@ func (s *story) gapsInService() (all []*outage) {
 
 // neverServed returns the outage of an alias that no journal has in service, if a host finds it down.
 func (s *story) neverServed() []*outage {
-	r := s.lastingRecord(func(r *record) bool { return r.state == availability.Down })
+	r := s.lastingRecord((*record).isDown)
 	if o := s.lossOfAllHosts(); r == nil && o != nil {
 		return []*outage{o}
 	} else if r == nil {
@@ -164,7 +171,7 @@ func (s *story) bringUpToDate(o *outage) {
 		return c.Serves() && !slices.ContainsFunc(s.tenures, mayBeDead)
 	})
 	isHarmed := s.lastingRecord((*record).isHarm) != nil || s.isUndelivered()
-	isUnknown := s.isUnknown || s.lastingRecord(func(r *record) bool { return r.state == availability.Unknown && !r.withdrawn }) != nil
+	isUnknown := s.isStateUnknown || s.lastingRecord(func(r *record) bool { return r.state == availability.Unknown && !r.withdrawn }) != nil
 	switch removal := s.removedFromLast(); {
 	case removal != nil && o.reasons[0].Code != AliasRemoved:
 		o.to = removal.Time
@@ -173,7 +180,7 @@ func (s *story) bringUpToDate(o *outage) {
 		o.to = o.from
 	case hasHost && !isHarmed && o.next == nil: // a journal that is missing has the rest
 		o.to = s.recordedEnd(o)
-	case isUnknown && len(s.runs) == 1: // the only host with a journal is isolated
+	case isUnknown && (len(s.runs) == 1 || s.lastingRecord((*record).isDown) == nil): // no host with a journal knows the state
 		o.unsure = true
 	case isUnknown: // a host that they do not hear may serve
 		o.atMost = true

@@ -248,6 +248,12 @@ func (t *timeline) long(r Reason) string {
 	return with(t.short(r), cmp.Or(r.errors.text(), r.Detail))
 }
 
+// followsRelease reports whether the host of an event had released the service a moment before.
+func (s *story) followsRelease(e *Event) bool {
+	isRelease := func(before *Event) bool { return before.Node == e.Node && before.is(journal.Inactive) }
+	return slices.ContainsFunc(during(s.events, span{e.Time.Add(-moment), e.Time}), isRelease)
+}
+
 // again returns whether a reason can happen again, by what its host has recorded since; "": nothing is to say.
 func (s *story) again(r Reason, incidentEnd time.Time) string {
 	since := func(kinds ...journal.Event) *Event {
@@ -265,6 +271,9 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 			resolved := "Resolved at " + s.clock(e.Time)
 			if incidentEnd.Sub(e.Time) > moment { // clients have failed for longer
 				resolved = "The check on " + e.Name + " has passed since " + s.clock(e.Time)
+			}
+			if s.followsRelease(e) { // that proves no repair: a standby has less to do
+				resolved = "The check on " + e.Name + " passed as soon as that host had released the service, at " + s.clock(e.Time)
 			}
 			if e.run.from.After(r.Time) { // the first result of a daemon has no entry if it passes
 				resolved += " at the latest"

@@ -33,6 +33,8 @@ func (r *record) isHarm() bool {
 	return r.state.IsHarm() && !r.event.Entry.Vacant && !isOverruled
 }
 
+func (r *record) isDown() bool { return r.state == availability.Down }
+
 // endsWithDaemon reports whether nobody has seen the state end.
 func (r *record) endsWithDaemon() bool {
 	return !r.lasts() && !r.followed && !r.to.Before(r.event.run.to)

@@ -17,12 +17,12 @@ import (
 // story is what happened to one alias.
 type story struct {
 	*timeline
-	alias     string
-	service   roster.Service // as of now; without candidates if that is not known
-	isUnknown bool           // its state is: see [Past.Unknown]
-	known     bool           // the service is: without candidates, it is gone
-	events    []*Event       // of the alias and of hosts
-	tenures   []*tenure      // in the order of their beginnings
+	alias          string
+	service        roster.Service // as of now; without candidates if that is not known
+	isStateUnknown bool           // see [Past.Unknown]
+	known          bool           // the service is: without candidates, it is gone
+	events         []*Event       // of the alias and of hosts
+	tenures        []*tenure      // in the order of their beginnings
 	// dutiless reports that each healthy host serves the alias. Before its first round, a host with
 	// activity-check looks like that, too.
 	dutiless bool

@@ -36,7 +36,7 @@ func (p *present) state() availability.State {
 
 // mayOverlookHosts reports whether a host can have the service without this one hearing of it.
 func (p *present) mayOverlookHosts() bool {
-	return p.isUnknown || slices.ContainsFunc(p.service.Candidates, p.isSilent)
+	return p.isStateUnknown || slices.ContainsFunc(p.service.Candidates, p.isSilent)
 }
 
 func (p *present) summarize() {
@@ -96,7 +96,7 @@ func (p *present) sayVacancy(outages []*outage) {
 		p.say("This host hears of no host on which %s is active. %s may be active: it does not respond.", p.Alias, silent[0])
 	case len(silent) > 1:
 		p.say("This host hears of no host on which %s is active. %s may be active: they do not respond.", p.Alias, strings.Join(silent, " or "))
-	case p.isUnknown:
+	case p.isStateUnknown:
 		p.say("This host hears of no host on which %s is active.", p.Alias)
 	case o != nil && !o.unsure && (!o.atMost || p.vacantSince(o).After(o.from)): // a last sign of life dates no release
 		p.say("%s has been active on no host %s.", p.Alias, p.since(p.vacantSince(o)))
@@ -107,7 +107,7 @@ func (p *present) sayVacancy(outages []*outage) {
 	case o == nil, silent != nil && (o.reasons[0].Code == Silence || o.reasons[0].Code == Unknown):
 	case o.reasons[0].Code == Unknown && !o.reasons[0].Node.IsValid(): // no journal has a host that served it
 	case o.unsure: // other hosts may have served since
-		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
+		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(cmp.Or(o.continues, o).from), p.long(o.reasons[0]))
 	case silent != nil:
 		p.say("As far as this host knows, %s has counted as down since %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
 	case o.reasons[0].isSampled, o.atMost:
@@ -299,7 +299,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 
 // sayLastOutage says how long clients were out the last time, and what the sentences before lack of its reasons.
 func (p *present) sayLastOutage(outages []*outage, told Reason) {
-	o := last(outages, func(o *outage) bool { return !o.lasts() && !o.unsure })
+	o := last(outages, func(o *outage) bool { return !o.lasts() && !o.unsure && !o.outlastsWatch })
 	if o == nil || p.goesOn(o) {
 		return
 	}

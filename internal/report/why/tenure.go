@@ -236,7 +236,7 @@ func (s *story) unproved() (all []*outage) {
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
 	wasDegraded := followsDegradation(s.allRecords(), o.from)
-	isBesideCut := s.mayFollowCut(o) || s.mayEndInCut(o) || s.endsInIsolation(o)
+	isBesideCut := s.mayFollowCut(o) || s.mayEndInCut(o) || s.endsInIsolation(o) || o.outlastsWatch
 	if len(o.unseen) > 0 || first.Code == Unknown && !o.atMost || s.cachedFor(o) > 0 || isBesideCut || first.row().NoticedLate || wasDegraded {
 		return true
 	}

@@ -80,7 +80,7 @@ type present struct {
 func Explain(f Facts) Answer {
 	service, _ := f.Assessment.Service(f.Alias)
 	p := &present{story: newTimeline(f.Nodes, f.Now).story(f.Alias, service.Service), Facts: f, findings: f.Assessment.About(service, f.Voters)}
-	p.isUnknown = p.state() == availability.Unknown
+	p.isStateUnknown = p.state() == availability.Unknown
 	a := Answer{Kind: OfAlias, Name: f.Alias, Alias: f.Alias, Active: []netip.Addr{}, Findings: p.findings, Problems: toDo(p.findings), Events: p.latestEvents(), Nodes: []About{}}
 	for _, c := range service.Candidates {
 		if a.Nodes = append(a.Nodes, p.about(c)); c.HasDuty() {

@@ -175,3 +175,22 @@ func TestOutageReturnsAfterSplit(t *testing.T) {
 		n.watch(15 * time.Second)
 	})
 }
+
+// The same, but the broken host never sees the other one serve: only the number of its takeover tells of that.
+func TestOutageReturnsAfterUnseenRival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, true, 1)
+		defer n.Stop()
+		n.inject(badRelease, n.Hosts[0])
+		time.Sleep(20 * time.Second)
+		n.inject(uplinkLoss, n.Hosts[0])
+		time.Sleep(30 * time.Second)
+		n.inject(daemonStop, n.Hosts[3])
+		n.inject(daemonStop, n.Hosts[1])
+		for _, fault := range n.lasting()[1:] {
+			n.repair(fault)
+		}
+		time.Sleep(5 * time.Second)
+		n.watch(10 * time.Second)
+	})
+}

@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/testkit/sim"
 )
 
-// In these stories, a firewall drops the gossip of a standby, and lets clients pass.
+// In these stories, a firewall drops the gossip of a host, and lets clients pass.
 
 // A standby that boots with such a firewall knows nothing of the active host, and must not call the service down.
 func TestBootBehindFirewall(t *testing.T) {
@@ -40,6 +40,22 @@ func TestBootBehindFirewall(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The active host has such a firewall, and the operator restarts both others. That they hear each other proves nothing about it.
+func TestRestartsBesideFirewall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, trio, true, 1)
+		defer n.Stop()
+		n.inject(gossipBlock, n.Hosts[0])
+		time.Sleep(30 * time.Second)
+		for _, stop := range []*nightFault{n.inject(daemonStop, n.Hosts[1]), n.inject(daemonStop, n.Hosts[2])} {
+			n.repair(stop)
+		}
+		time.Sleep(time.Minute)
+		n.Holds(10*time.Second, "unknown", findsState(t, n.Hosts[1], availability.Unknown))
+		n.judgeAgreement(n.Hosts[1])
+	})
 }
 
 // The standby takes over when the virtual IP is free, and the third host sees only that a machine has it.

@@ -175,7 +175,7 @@ func awaitsTest(f doctor.Finding) bool { return f.Code == problem.StillUnreached
 // judgeLength judges the headline of an outage.
 func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
 	beganInSplit := slices.ContainsFunc(n.faults, func(f *nightFault) bool { // see docs/limits.md
-		return f.trouble == uplinkLoss && f.from.Before(v.Since) && f.to.After(v.Since)
+		return f.trouble == uplinkLoss && f.from.Before(v.Since) && f.to.After(v.Since) && !n.failedAlways(f.from.Add(-inexact), v.Since)
 	})
 	if !v.OrEarlier && !beganInSplit && n.failedAlways(v.Since.Add(-inexact), v.Since) {
 		n.wrong("the outage is older")
@@ -189,7 +189,7 @@ func (n *night) judgeHistory() why.History {
 	h := n.anyHost()
 	past := historyOn(n.t, h, sim.Service, n.begin)
 	for _, in := range past.Incidents {
-		if !n.isInUntoldSplit(in.Begin, past) && (in.Times < 2 || !n.isInUntoldSplit(in.End, past)) {
+		if !n.isInUntoldSplit(in.Begin, past) {
 			n.judgeIncident(in, past)
 		}
 	}
@@ -221,7 +221,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 			n.wrong("%s, and this cause is invented: %s", in.Title, in.Causes[i])
 		}
 	}
-	if in.Out == 0 {
+	if sumsUpSplit := in.Times > 1 && n.isInUntoldSplit(end, past); in.Out == 0 || sumsUpSplit {
 		return
 	}
 	n.judgeReasons(in, end, past)

@@ -10,6 +10,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -88,10 +89,48 @@ func TestHostIsLeftWithOldKey(t *testing.T) {
 					n.Within(time.Second, "the others serve", findsState(t, changed[0], availability.Up))
 					n.Within(time.Second, "it cannot know that", findsState(t, left, availability.Unknown))
 					n.judgeAgreement(left)
+					isUnknown := func(e journal.Entry) bool {
+						return e.Event == journal.State && e.Status == availability.Unknown.String() && e.Time.After(n.begin)
+					}
+					if size == trio && !slices.ContainsFunc(left.Journal(), isUnknown) {
+						n.wrong("its journal lacks that state")
+					}
 				})
 			})
 		}
 	}
+}
+
+// A host is cut off in the middle of an outage. It has seen the beginning, and its history keeps that.
+func TestOutageBeforeIsolationStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, trio, false, 1)
+		defer n.Stop()
+		n.deploy(serviceCrash)
+		time.Sleep(2 * time.Minute)
+		standby := n.inject(switchFault, n.Hosts[1]).host
+		for _, pause := range []time.Duration{3 * time.Second, time.Minute} {
+			time.Sleep(pause)
+			n.judgeAgreement(standby)
+			past := historyOn(t, standby, sim.Service, n.begin)
+			if count, sum := availability.Total(past.Periods, availability.Down, time.Now()); count != 1 || sum < 100*time.Second || sum > 122*time.Second {
+				n.wrong("its history:\n%s", past.Text())
+			}
+		}
+	})
+}
+
+// Long after the loss of the active host, one missed reply of a third host is no sign of isolation.
+func TestMissedReplyKeepsOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pairAndThird, false, 1)
+		defer n.Stop()
+		n.inject(serviceCrash, n.Hosts[1])
+		n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(time.Minute)
+		time.AfterFunc(1500*time.Millisecond, n.inject(switchFault, n.Hosts[2]).undo)
+		n.Holds(10*time.Second, "down", findsState(t, n.Hosts[1], availability.Down))
+	})
 }
 
 // A host without the service restarts while it is cut off. It must not deny that the cluster has such a service.

@@ -41,7 +41,8 @@ var hindrances = []trouble{serviceCrash, hostDrain, powerLoss, daemonStop, cable
 
 // judgeReasons looks for a host of the service that could not serve during all of a long outage, and that no cause names.
 func (n *night) judgeReasons(in why.Incident, end time.Time, past why.History) {
-	movesNothing := func(r why.Reason) bool { return r.Code == why.Unserved && r.Time.Sub(in.Begin) < longOutage }
+	// A failed client check moves nothing, also right after a failover. So the other hosts are no reasons then.
+	movesNothing := func(r why.Reason) bool { return r.Code == why.Unserved && r.Time.Sub(in.Begin) < faultShows }
 	if in.Times > 1 || end.Sub(in.Begin) < longOutage || slices.ContainsFunc(in.Reasons, movesNothing) {
 		return
 	}
