@@ -31,6 +31,15 @@ func (s Sight) isIsolated() bool {
 	return silent > 1 || slices.ContainsFunc(s.Problems, explains)
 }
 
+// mayBeOnUnmetHost reports whether a host can be active that this daemon has not met since its start. Those that it hears
+// may not have met that host either. But if it hears any, the absent one is taken to lack the quorum for a lease.
+func (s Sight) mayBeOnUnmetHost(service roster.Service) bool {
+	isHeard := func(h roster.Host) bool { return !h.Own && h.IsAlive() }
+	isAwaited := func(h roster.Host) bool { return h.Unmet && !h.IsGone() }
+	lacksLease := service.IsExclusive() && slices.ContainsFunc(s.Hosts, isHeard)
+	return !lacksLease && slices.ContainsFunc(s.Hosts, isAwaited)
+}
+
 // unheardHosts returns the hosts that know that no other host gets their packets, with the indexes of the problems that say so.
 func (s Sight) unheardHosts() map[netip.Addr][]int {
 	all := s.muteHosts()

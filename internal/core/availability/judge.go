@@ -283,11 +283,10 @@ func (j judge) vacant(s roster.Service) Standing {
 // mayBeServedUnheard reports whether the machine that answers for a virtual IP can be a host of which only
 // the gossip or the daemon has failed. It can have taken over since, unless that needs a lease.
 func (j judge) mayBeServedUnheard(s roster.Service) bool {
-	mayHaveIt := func(h roster.Host) bool { return h.Unmet && !h.IsGone() } // the hosts that are heard may not have met it either
 	mayServe := func(c roster.Candidate) bool {
 		return c.IsSilent() && c.Healthy && (s.IsLastActive(c) || !s.IsExclusive())
 	}
-	return j.Occupied[s.Name] && (slices.ContainsFunc(j.Hosts, mayHaveIt) || slices.ContainsFunc(s.Candidates, mayServe))
+	return j.Occupied[s.Name] && (j.mayBeOnUnmetHost(s) || slices.ContainsFunc(s.Candidates, mayServe))
 }
 
 // isBlind reports whether the host that looks cannot know if another one serves: it has lost the link

@@ -31,7 +31,7 @@ func SystemError(line string) string {
 var file = regexp.MustCompile(`(?:^|[\s"'(\[])(/(?:etc|var|run|usr|srv|opt|mnt|dev|home)/[\w./@-]*\w(?::\d+)?)`)
 
 // request matches the first line of an HTTP request, also a malformed one.
-var request = regexp.MustCompile(`[A-Z]+ /\S* HTTP/\d| HTTP/\d(?:\.\d)?"| HTTP/1\.`)
+var request = regexp.MustCompile(`(?: /|://).* HTTP/\d`)
 
 // A line has at most maxFiles, each of up to maxPath bytes. Reasons are sent to other hosts.
 const maxFiles, maxPath = 2, 100

@@ -15,6 +15,7 @@ func TestIn(t *testing.T) {
 		`cannot reach https://me:hunter2@example.org/run/hunter2`:                           "",
 		`10.0.0.9 "GET /home/of/a/client HTTP/1.1" 404`:                                     "",
 		`"get /home/of/a/client x HTTP/1.1" 400 "/etc/chosen"`:                              "",
+		`cannot start HTTP/1.1: open /etc/a.pem`:                                            "/etc/a.pem",
 		`cannot start HTTP/2: open /etc/a.pem`:                                              "/etc/a.pem",
 		`wrong key "/hunter2/abc+="`:                                                        "",
 		`cannot open /var/lib/a.db?password=hunter2`:                                        "/var/lib/a.db",

@@ -1,7 +1,9 @@
 package doctor_test
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"murakumo/internal/report/doctor"
 )
@@ -31,5 +33,14 @@ Warning:
 `
 	if got := d.Text(); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+
+	later, ofOtherService := finding("srv2", "not found"), finding("srv2", "not found")
+	later.Since, ofOtherService.Alias = later.Since.Add(time.Hour), "db"
+	for _, other := range []doctor.Finding{later, ofOtherService} {
+		d.Findings = []doctor.Finding{finding("srv1", "not found"), other}
+		if got := d.Text(); strings.Contains(got, "The same") {
+			t.Errorf("%+v is folded:\n%s", other, got)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package why
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
@@ -48,20 +49,46 @@ func (t *timeline) goesMissingIn(host netip.Addr, when span) bool {
 	return t.runs[host] == nil && (t.nodes[host].Missing == NoResponse || slices.ContainsFunc(during(t.events[""], when), isLoss))
 }
 
+// isKnownDown reports whether a host records an outage now. That it finds no active host does not count if
+// another one has found since that a silent host may serve.
+func (s *story) isKnownDown() bool {
+	doubt := s.lastingRecord((*record).isUnknown)
+	isOverruled := func(r *record) bool {
+		return doubt != nil && r.event.Entry.Vacant && len(s.runs) < len(s.nodes) && doubt.event.Time.Sub(r.event.Time) > unnoticed
+	}
+	return s.lastingRecord(func(r *record) bool { return r.isDown() && !isOverruled(r) }) != nil
+}
+
 // splitAtIsolation keeps the part of a lasting outage that a host has recorded while it could know the state. Only the rest is unsure.
+// One that had unseen parts before stays unsure as a whole.
 func (s *story) splitAtIsolation(o *outage) []*outage {
-	recorded := o.from
+	known := span{o.from, s.knownDownUntil(o.from)}
+	if known.length(s.now) < calm || o.unseen != nil {
+		return []*outage{o}
+	}
+	before := &outage{span: known, atMost: o.atMost || s.beginsWithoutJournal(o), outlastsWatch: true}
+	before.reasons = slices.Concat(o.reasons[:1], selected(o.reasons[1:], func(r Reason) bool { return r.Time.Before(known.to) }))
+	o.from, o.continues = known.to, before
+	return []*outage{before, o}
+}
+
+// knownDownUntil returns the end of the records that have an outage from its beginning on, without the time
+// in which their host had not noticed its isolation yet.
+func (s *story) knownDownUntil(began time.Time) time.Time {
+	recorded := began
 	for _, r := range s.serviceRecords() {
 		if r.isDown() && r.widened(unnoticed).has(recorded) {
 			recorded = latest(recorded, earliest(r.to, s.now))
 		}
 	}
-	known := span{o.from, recorded.Add(-calm)} // it needs that long to notice its isolation
-	if known.length(s.now) < calm || o.unseen != nil {
-		return []*outage{o}
+	if doubt := s.lastingRecord((*record).isUnknown); doubt != nil {
+		recorded = earliest(recorded, doubt.from)
 	}
-	before := &outage{span: known, atMost: o.atMost, outlastsWatch: true}
-	before.reasons = slices.Concat(o.reasons[:1], selected(o.reasons[1:], func(r Reason) bool { return r.Time.Before(known.to) }))
-	o.from, o.continues = known.to, before
-	return []*outage{before, o}
+	until := recorded.Add(-calm)
+	for _, e := range during(s.timeline.events[""], span{recorded.Add(-2 * calm), forever}) { // gossip loses the hosts one by one
+		if e.is(journal.Lost) {
+			until = earliest(until, e.began().Add(-estimateLags))
+		}
+	}
+	return until
 }

@@ -84,9 +84,10 @@ type outage struct {
 	unsure  bool     // a host may have served unseen
 	atMost  bool     // it may have begun later, or ended earlier
 	unseen  []*lapse // the parts in which that is so
-	// outlastsWatch reports that only its knowledge has ended, and continues is such an outage before an unsure one: see [story.splitAtIsolation].
+	// outlastsWatch reports that it ends only because nobody has seen the rest: see [story.splitAtIsolation].
 	outlastsWatch bool
-	continues     *outage
+	// continues is set in that rest, to the part that was seen.
+	continues *outage
 }
 
 // noticeable is longer than a planned move takes.
@@ -171,7 +172,7 @@ func (s *story) bringUpToDate(o *outage) {
 		return c.Serves() && !slices.ContainsFunc(s.tenures, mayBeDead)
 	})
 	isHarmed := s.lastingRecord((*record).isHarm) != nil || s.isUndelivered()
-	isUnknown := s.isStateUnknown || s.lastingRecord(func(r *record) bool { return r.state == availability.Unknown && !r.withdrawn }) != nil
+	isUnknown := s.isStateUnknown || s.lastingRecord((*record).isUnknown) != nil
 	switch removal := s.removedFromLast(); {
 	case removal != nil && o.reasons[0].Code != AliasRemoved:
 		o.to = removal.Time
@@ -180,7 +181,7 @@ func (s *story) bringUpToDate(o *outage) {
 		o.to = o.from
 	case hasHost && !isHarmed && o.next == nil: // a journal that is missing has the rest
 		o.to = s.recordedEnd(o)
-	case isUnknown && (len(s.runs) == 1 || s.lastingRecord((*record).isDown) == nil): // no host with a journal knows the state
+	case isUnknown && (len(s.runs) == 1 || !s.isKnownDown()):
 		o.unsure = true
 	case isUnknown: // a host that they do not hear may serve
 		o.atMost = true

@@ -272,7 +272,7 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 			if incidentEnd.Sub(e.Time) > moment { // clients have failed for longer
 				resolved = "The check on " + e.Name + " has passed since " + s.clock(e.Time)
 			}
-			if s.followsRelease(e) { // that proves no repair: a standby has less to do
+			if r.Code != ServerCrashed && s.followsRelease(e) { // that proves no repair: a standby has less to do
 				resolved = "The check on " + e.Name + " passed as soon as that host had released the service, at " + s.clock(e.Time)
 			}
 			if e.run.from.After(r.Time) { // the first result of a daemon has no entry if it passes

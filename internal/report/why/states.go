@@ -35,6 +35,8 @@ func (r *record) isHarm() bool {
 
 func (r *record) isDown() bool { return r.state == availability.Down }
 
+func (r *record) isUnknown() bool { return r.state == availability.Unknown && !r.withdrawn }
+
 // endsWithDaemon reports whether nobody has seen the state end.
 func (r *record) endsWithDaemon() bool {
 	return !r.lasts() && !r.followed && !r.to.Before(r.event.run.to)
