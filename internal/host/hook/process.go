@@ -148,11 +148,28 @@ func runProcess(ctx context.Context, log *slog.Logger, p process) error {
 		err = fmt.Errorf("run %s: %w", path, err)
 		// Most programs say at the end what went wrong.
 		if last := cmp.Or(stderr.last, stdout.last); last != "" {
-			err = fmt.Errorf("%w: %s", err, terminal.Printable(strings.ToValidUTF8(last, "")))
+			err = outputError{err, terminal.Printable(strings.ToValidUTF8(last, ""))}
 		}
 		return err
 	}
 	return nil
+}
+
+// outputError is the failure of a process, with the last line of its output.
+type outputError struct {
+	error
+	line string
+}
+
+func (e outputError) Error() string { return e.error.Error() + ": " + e.line }
+func (e outputError) Unwrap() error { return e.error }
+
+// withLastLine returns why a process was killed, and what its error has of its output. That can tell what it waited for.
+func withLastLine(whyKilled, ofProcess error) error {
+	if output, found := errors.AsType[outputError](ofProcess); found {
+		return fmt.Errorf("%w; its last line: %s", whyKilled, output.line)
+	}
+	return whyKilled
 }
 
 // endGroup waits until a process group has ended and kills what is left at the

@@ -247,9 +247,9 @@ func runWithTimeout(ctx context.Context, timeout time.Duration, run func(context
 	case err == nil:
 		return OK, elapsed, nil
 	case errors.Is(context.Cause(runCtx), errTimeout):
-		return TimedOut, elapsed, errTimeout
+		return TimedOut, elapsed, withLastLine(errTimeout, err)
 	case errors.Is(context.Cause(ctx), errKilled):
-		return Failed, elapsed, errKilled
+		return Failed, elapsed, withLastLine(errKilled, err)
 	case ctx.Err() != nil:
 		return Failed, elapsed, errStopped
 	}

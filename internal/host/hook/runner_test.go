@@ -160,6 +160,23 @@ func TestQueuesDoNotWaitForEachOther(t *testing.T) {
 	})
 }
 
+// The last line of a hook that hangs can tell what it waits for.
+func TestKilledHookKeepsLastLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := func(ctx context.Context) error {
+			<-ctx.Done()
+			return outputError{ctx.Err(), "waiting for the lock"}
+		}
+		killed, kill := context.WithCancelCause(t.Context())
+		kill(errKilled)
+		for _, ctx := range []context.Context{t.Context(), killed} {
+			if _, _, err := runWithTimeout(ctx, time.Second, hang); !strings.HasSuffix(err.Error(), "; its last line: waiting for the lock") {
+				t.Error(err)
+			}
+		}
+	})
+}
+
 func TestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := startRunner(succeedAfter(time.Hour))

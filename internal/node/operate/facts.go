@@ -121,6 +121,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 			r.Preempting = append(r.Preempting, d.Name)
 		}
 	}
+	r.StartingNothing = startingNothing(cfg.Duties, r.Listeners)
 	for _, h := range cfg.HealthChecks {
 		if c.Health.Last(h.Name).Result == "good" && len(r.Passing) < maxProblems {
 			r.Passing = append(r.Passing, h.Name)
@@ -171,6 +172,23 @@ func (c *Commands) hearing() map[netip.Addr]bool {
 		life, hears := c.Gossip.Life(m.Owner), c.Gossip.Hears(m.Owner)
 		if m.Owner != v.Self() && (hears || m.Status == catalog.Dead || !life.Far && !life.Last.IsZero()) {
 			all[m.Owner] = hears
+		}
+	}
+	return all
+}
+
+// startingNothing returns [doctor.Facts.StartingNothing].
+func startingNothing(duties []config.Duty, listeners []doctor.Listener) (all []string) {
+	testsListener := map[string]bool{}
+	for _, l := range listeners {
+		for _, alias := range l.TestedBy {
+			testsListener[alias] = true
+		}
+	}
+	for _, d := range duties {
+		startsSomething := len(d.Units) > 0 || len(d.OnActivate) > 0 || d.Database != nil || d.Follows
+		if testsListener[d.Name] && !startsSomething && len(all) < maxHarms {
+			all = append(all, d.Name)
 		}
 	}
 	return all

@@ -115,7 +115,7 @@ func foldHosts(findings []Finding) (all []Finding) {
 			all = append(all, f)
 			continue
 		}
-		like := likeness{f.Severity(), f.Alias, withoutName(f.Text+"\n"+f.Remedy, f.Host)}
+		like := likeness{f.Severity(), f.Alias, withoutName(volatileParts.ReplaceAllString(f.Text, "")+"\n"+f.Remedy, f.Host)}
 		if i, isKnown := places[like]; isKnown && all[i].Host != f.Host && all[i].Since.Sub(f.Since).Abs() <= time.Minute {
 			all[i].SameOn = append(all[i].SameOn, f.Host)
 		} else {

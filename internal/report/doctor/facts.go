@@ -28,6 +28,8 @@ type Facts struct {
 	HeldBack []string `json:"held_back,omitempty"`
 	// Preempting are the aliases that have preempt there, which would undo a move.
 	Preempting []string `json:"preempting,omitempty"`
+	// StartingNothing are the aliases whose client checks test a listener, and whose takeover runs no unit, hook or database there.
+	StartingNothing []string `json:"starting_nothing,omitempty"`
 	// Occupied is the part of [availability.Sight.Occupied] that the host has found.
 	Occupied []string `json:"occupied,omitempty"`
 	// Lost are the duties that left this host in the last quarter of an hour because something failed.

@@ -110,8 +110,8 @@ func (x *search) missingResolvers() {
 }
 
 // standbysWithoutListener takes the readiness from the standbys of a service whose client check tests a listener
-// that lacks its port or a backend there. A backend on the standby itself may start with the takeover.
-// A hook may free the port, so planned moves do not avoid a host for that.
+// that lacks its port or a backend there. A backend on the standby itself may start with the takeover, if that starts anything.
+// A hook may free the port, so planned moves avoid a host only for backends on other machines.
 func (x *search) standbysWithoutListener() {
 	for _, f := range x.found {
 		lacksPort := f.Code == problem.NotListening.Code
@@ -129,8 +129,11 @@ func (x *search) standbysWithoutListener() {
 				return at.IsLoopback() || at == f.Host || slices.Contains(c.OwnAddresses, at) || slices.Contains(c.Addresses, at)
 			}
 			lacksBackend := len(backends) > 0 && !slices.ContainsFunc(backends, isLocal)
-			if c.Role == roster.Standby && (lacksPort || lacksBackend) {
-				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true, failsTests: !lacksPort})
+			isAtVIP := func(b Backend) bool { return slices.Contains(c.Addresses, b.Address.Addr()) }
+			startsNothing := slices.Contains(cmp.Or(x.hosts[f.Host], &Host{}).Facts.StartingNothing, s.Name)
+			staysWithout := len(backends) > 0 && startsNothing && !slices.ContainsFunc(backends, isAtVIP)
+			if c.Role == roster.Standby && (lacksPort || lacksBackend || staysWithout) {
+				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true, failsTests: !lacksPort && lacksBackend})
 			}
 		}
 	}

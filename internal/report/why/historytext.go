@@ -164,9 +164,11 @@ func (i *Incident) Text() string {
 	if len(i.Causes) > 0 {
 		causes := once.lines(i.Causes)
 		for n, text := range causes {
-			causes[n] = withoutStop(text) // an error can end with one
+			if !strings.HasSuffix(text, "?") {
+				causes[n] = withoutStop(text) + "." // an error can end with one
+			}
 		}
-		fmt.Fprintf(&b, "  Cause: %s.\n", strings.Join(causes, ".\n         "))
+		fmt.Fprintf(&b, "  Cause: %s\n", strings.Join(causes, "\n         "))
 	}
 	if len(i.Again) > 0 {
 		fmt.Fprintf(&b, "  %s.\n", strings.Join(i.Again, ".\n  "))

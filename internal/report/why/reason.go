@@ -269,11 +269,8 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.isRecovery() {
 			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.isRecovery() }
 			resolved := "Resolved at " + s.clock(e.Time)
-			if incidentEnd.Sub(e.Time) > moment { // clients have failed for longer
+			if incidentEnd.Sub(e.Time) > moment || s.followsRelease(e) { // clients have failed for longer, or a standby has less to do
 				resolved = "The check on " + e.Name + " has passed since " + s.clock(e.Time)
-			}
-			if r.Code != ServerCrashed && s.followsRelease(e) { // that proves no repair: a standby has less to do
-				resolved = "The check on " + e.Name + " passed as soon as that host had released the service, at " + s.clock(e.Time)
 			}
 			if e.run.from.After(r.Time) { // the first result of a daemon has no entry if it passes
 				resolved += " at the latest"
