@@ -49,8 +49,16 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	}
 	ofRival := s.silencesAround(rival, at)
 	return selected(ofHost, func(m *miss) bool {
-		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by })
+		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by }) || s.replacedDuring(m, rival)
 		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth
+	})
+}
+
+// replacedDuring reports whether the host that has missed one has taken over because another one fell silent with it.
+// If that one was off for less than gossip needs, no other entry has its silence.
+func (s *story) replacedDuring(m *miss, silent netip.Addr) bool {
+	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+		return t.node == m.by && t.followsSilence() && t.took.Entry.Cause.Node == silent && t.took.began().Sub(m.from).Abs() < heardLately
 	})
 }
 

@@ -324,6 +324,11 @@ func (r *replay) noteHealth(e *Event) {
 		finish(&r.sick, e.Time)
 		r.sick, r.sickAt, r.judged = r.lapse(e.began(), why), e.Time, true
 		r.sick.to = r.addedAgainAfter(e.Time)
+	case journal.StillUnhealthy:
+		if r.dutiless && !r.judged && !r.changed.IsZero() { // a check that has never passed has no other entry
+			r.sick, r.judged = r.lapse(r.changed, Reason{Code: CheckFailed, Node: r.node, Detail: e.Entry.Error}), true
+			r.sick.to = r.addedAgainAfter(e.Time)
+		}
 	case journal.Healthy:
 		if !r.judged && !r.changed.IsZero() { // it had not worked since then
 			r.sick = r.lapse(r.changed, Reason{Code: CheckFailed, Node: r.node, Detail: e.Entry.Error})

@@ -194,3 +194,21 @@ func TestOutageReturnsAfterUnseenRival(t *testing.T) {
 		n.watch(10 * time.Second)
 	})
 }
+
+// A standby is cut off, and then the active host reboots. That this standby misses the third host is no fault of that one.
+func TestRebootBesideCutOffStandby(t *testing.T) {
+	for _, size := range []layout{trio, quartet} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, plainSetup, size, false, 1)
+			defer n.Stop()
+			cut := n.inject(switchFault, n.Hosts[1])
+			time.Sleep(time.Second)
+			off := n.inject(powerLoss, n.Hosts[0])
+			time.Sleep(8 * time.Second)
+			n.repair(cut)
+			n.repair(off)
+			time.Sleep(15 * time.Second)
+			n.judgeHistory()
+		})
+	}
+}

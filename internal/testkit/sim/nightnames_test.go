@@ -137,6 +137,22 @@ func TestHostOfNameRecoversBehindCut(t *testing.T) {
 	}
 }
 
+// The service of one host does not start at its boot, and later the other host fails. The history has both.
+func TestNameLacksHostSinceBoot(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		off := n.inject(powerLoss, n.Hosts[0])
+		n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(30 * time.Second)
+		n.repair(off)
+		time.Sleep(30 * time.Second)
+		crash := n.inject(serviceCrash, n.Hosts[1])
+		n.watch(25 * time.Second)
+		n.repair(crash)
+		n.watch(5 * time.Second)
+		n.wantHistory("Cause: the health check on server-02 failed", "no failover to server-01")
+	})
+}
+
 // A drain leaves the last host in the name. So it is no reason of the outage that follows, and undrain would not end that.
 func TestDrainOfLastHostIsNoReason(t *testing.T) {
 	nightOfName(t, pair, func(n *night) {
