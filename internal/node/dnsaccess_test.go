@@ -23,11 +23,7 @@ func TestRestartLosesDNSClients(t *testing.T) {
 			h := newDNSHost(t)
 			h.check, h.more = "file_check '/'", before
 			ask := func(n *node.Node) (rcode int, verdict string) {
-				response, err := dns.Exchange(new(dns.Msg).SetQuestion("here.corp.example.", dns.TypeA), net.JoinHostPort(h.address, h.port))
-				if err != nil {
-					t.Fatal(err)
-				}
-				return response.Rcode, strings.Join(n.Assess(t.Context()).Verdict().Explanation(), "\n")
+				return h.ask(n, "here.corp.example.").Rcode, strings.Join(n.Assess(t.Context()).Verdict().Explanation(), "\n")
 			}
 			n, stop := h.startDaemon()
 			if rcode, _ := ask(n); rcode != dns.RcodeSuccess {
@@ -65,9 +61,8 @@ func TestRestartLosesResolver(t *testing.T) {
 
 	h.more = ""
 	n, _ := h.startDaemon()
-	response, err := dns.Exchange(new(dns.Msg).SetQuestion("example.org.", dns.TypeA), net.JoinHostPort(h.address, h.port))
-	if err != nil || response.Rcode != dns.RcodeRefused {
-		t.Fatalf("the client gets %v, %v", response, err)
+	if response := h.ask(n, "example.org."); response.Rcode != dns.RcodeRefused {
+		t.Fatalf("the client gets %v", response)
 	}
 	if err := needs.Poll(func() error {
 		if verdict := strings.Join(n.Assess(t.Context()).Verdict().Explanation(), "\n"); !strings.Contains(verdict, "since a change of resolver") {
@@ -77,4 +72,17 @@ func TestRestartLosesResolver(t *testing.T) {
 	}); err != nil {
 		t.Error(err)
 	}
+}
+
+// ask returns the response of a daemon. It waits while that daemon lacks its port, for the reason that [dnsHost.startServer] gives.
+func (h *dnsHost) ask(n *node.Node, name string) (response *dns.Msg) {
+	h.Helper()
+	err := needs.Poll(func() (err error) {
+		response, err = dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), net.JoinHostPort(h.address, h.port))
+		return err
+	})
+	if err != nil {
+		h.Fatalf("%v; the daemon says: %v", err, n.Assess(h.Context()).Verdict().Explanation())
+	}
+	return response
 }
