@@ -177,7 +177,7 @@ func (c ClientCheck) arguments(shown Test, tests []Test) problem.Tests {
 	return a
 }
 
-// datingTest returns the one of some failing tests since which no host has got the service. A host that joins them later does not shorten that time.
+// datingTest returns the failing test that dates an outage. A tester that joins later does not shorten it.
 func datingTest(failing []Test) Test {
 	if sawBeginning := selectTests(failing, func(t Test) bool { return !t.FromFirst }); len(sawBeginning) > 0 {
 		return slices.MaxFunc(sawBeginning, bySince)

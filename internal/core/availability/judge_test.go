@@ -43,6 +43,8 @@ func TestJudge(t *testing.T) {
 	cannotReach := problem.Deaf.With(problem.PathFault{Peer: a})
 	lostTo := func(to netip.Addr) problem.Problem { return problem.Deaf.With(problem.PathFault{Peer: to}).At(a) }
 	mute, occupied := []problem.Problem{lostTo(b), lostTo(c)}, map[string]bool{"web": true}
+	exclusive := web(as(own, roster.Standby))
+	exclusive[0].Candidates[0].Lease = 1
 	service := OfService("web")
 	for name, story := range map[string]struct {
 		sight   Sight
@@ -97,6 +99,7 @@ func TestJudge(t *testing.T) {
 		"a stranger has the VIP":      {Sight{Services: web(as(own, roster.Standby)), Occupied: occupied}, service, Down},
 		"or a host that it remembers": {Sight{Services: web(as(own, roster.Standby)), Hosts: []roster.Host{own, {Unmet: true}}, Occupied: occupied}, service, Unknown},
 		"also if it hears others":     {Sight{Services: web(as(own, roster.Standby)), Hosts: append(three[:2:2], roster.Host{Unmet: true}), Occupied: occupied}, service, Unknown},
+		"unless that needs a lease":   {Sight{Services: exclusive, Hosts: append(three[:2:2], roster.Host{Unmet: true}), Occupied: occupied}, service, Down},
 		"or a silent standby":         {Sight{Services: web(as(own, roster.Standby), as(dead(b), roster.Standby)), Occupied: occupied}, service, Unknown},
 
 		"resolver at the VIP":       {Sight{Services: pair, ResolverOf: atVIP, Problems: []problem.Problem{noNames.At(a)}}, service, Degraded},

@@ -198,7 +198,7 @@ func startingNothing(duties []config.Duty, listeners []doctor.Listener) (all []s
 func (c *Commands) sparedNames(drained string, withdrawn []string) (all []string) {
 	names := []string{drained}
 	if drained == "" {
-		names, _ = c.ownAliases("") // only a name can be wrong
+		names, _ = c.ownAliases("") // it cannot fail without a name
 	}
 	hasNoActiveHost := func(e catalog.Entry) bool { return roster.FormOf(e.Record) != roster.Single }
 	for _, name := range names {

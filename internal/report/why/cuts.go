@@ -54,8 +54,8 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	})
 }
 
-// replacedDuring reports whether the host that has missed one has taken over because another one fell silent with it.
-// If that one was off for less than gossip needs, no other entry has its silence.
+// replacedDuring reports whether the witness of a miss lost the silent host at the same time, and took over from it.
+// After a quick reboot of the silent host, that takeover is the only record of its silence.
 func (s *story) replacedDuring(m *miss, silent netip.Addr) bool {
 	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return t.node == m.by && t.followsSilence() && t.took.Entry.Cause.Node == silent && t.took.began().Sub(m.from).Abs() < heardLately

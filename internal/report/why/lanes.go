@@ -175,7 +175,7 @@ func (s *story) unwatched(t *tenure) (all []*lapse) {
 		all = append(all, &lapse{span: still.span})
 	}
 	for _, r := range s.recordsOn(t.node) {
-		if r.state == availability.Unknown && !r.withdrawn && !r.event.Entry.Vacant { // its host did not know either
+		if r.isUnknown() && !r.event.Entry.Vacant { // its host did not know either
 			all = append(all, &lapse{span: r.span})
 		}
 	}

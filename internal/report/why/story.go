@@ -20,7 +20,7 @@ type story struct {
 	alias          string
 	service        roster.Service // as of now; without candidates if that is not known
 	isStateUnknown bool           // see [Past.Unknown]
-	known          bool           // the service is: without candidates, it is gone
+	known          bool           // service is known: without candidates, it is gone
 	events         []*Event       // of the alias and of hosts
 	tenures        []*tenure      // in the order of their beginnings
 	// dutiless reports that each healthy host serves the alias. Before its first round, a host with

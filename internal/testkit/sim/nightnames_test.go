@@ -118,7 +118,7 @@ func TestOnlyStoppedHostOfNameKnows(t *testing.T) {
 	})
 }
 
-// A host is repaired, and cut off before its check has passed twice. The end that it records is none for clients.
+// A host is repaired, and cut off before its check has passed twice. It records a recovery, but clients still fail.
 func TestHostOfNameRecoversBehindCut(t *testing.T) {
 	for outage := 4 * time.Second; outage < 8*time.Second; outage += 300 * time.Millisecond { // gossip probes in turn
 		nightOfName(t, trio, func(n *night) {

@@ -55,7 +55,10 @@ func (n *night) judgeAgreement(h *sim.Host) {
 	}
 	past := historyOn(n.t, h, sim.Service, n.begin)
 	now, err := h.Core().Why(n.t.Context(), sim.Service)
-	if err != nil || standingOn(n.t, h).State != availability.Unknown {
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	if standingOn(n.t, h).State != availability.Unknown {
 		return
 	}
 	if slices.ContainsFunc(past.Periods, func(p availability.Period) bool { return p.State == availability.Down && p.To.IsZero() }) {
