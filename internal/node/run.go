@@ -129,11 +129,10 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 	_ = c.end(looks, decides)
 	c.leases.End()
 	c.groups[acts].stop() // notices may take longer
-	what := "it released its services"
-	if keep {
-		what = "it kept its services for the next start"
+	stopped := journal.Entry{Event: journal.Stopped, Why: "it kept its services for the next start", Error: errorText(end)}
+	if !keep {
+		stopped.Why, stopped.Reason = "it released its services", journal.Released
 	}
-	stopped := journal.Entry{Event: journal.Stopped, Why: what, Error: errorText(end)}
 	if errors.Is(end, ErrRemoved) {
 		stopped.Reason = string(journal.Removed)
 	}

@@ -24,8 +24,11 @@ type Sight struct {
 	Hosts []roster.Host
 	// Untold has the hosts whose problems are not known.
 	Untold map[netip.Addr]bool
-	// Unanswered has the hosts without heartbeats that do not answer since another one has fallen silent. They count as silent only seconds later.
+	// Unanswered has the hosts without heartbeats that do not answer, if another one has just fallen silent, or none answers.
+	// They count as silent only seconds later.
 	Unanswered map[netip.Addr]bool
+	// HeardElsewhere has the hosts that are dead in the table, while another host gets their heartbeats. Their records are outdated.
+	HeardElsewhere map[netip.Addr]bool
 	// Occupied has the services for whose virtual IPs a machine answers to a standby that would take over,
 	// or to a tester that does not hear the active host.
 	Occupied map[string]bool
@@ -261,16 +264,13 @@ func (j judge) vacant(s roster.Service) Standing {
 	subject := OfService(s.Name)
 	standing := Standing{Subject: subject, State: Down, Vacant: true, Causes: j.harms[subject]}
 	standing.OutOfTouch = j.mayBeServedUnheard(s)
-	if j.Outside || j.isBlind(s) || standing.OutOfTouch {
+	if j.Outside || j.isBlind(s) || standing.OutOfTouch || slices.ContainsFunc(s.Candidates, j.isMissedOnlyHere) {
 		standing.State = Unknown
 	}
 	for _, c := range s.Select(roster.Candidate.HasDuty) { // it hears of no standby, so it keeps the service
 		standing.Causes = slices.Concat(standing.Causes, j.deaf[c.Address])
 	}
 	for _, c := range s.Select(roster.Candidate.IsSilent) {
-		if j.isolated {
-			standing.State = Unknown
-		}
 		if since := j.Silent[c.Address]; c.Role == roster.Active && since.After(standing.Since) {
 			standing.Since, standing.Lost = since, c.Address
 			standing.OrEarlier = !s.HasDuty()   // without heartbeats, a host is missed some seconds after its end
@@ -278,6 +278,14 @@ func (j judge) vacant(s roster.Service) Standing {
 		}
 	}
 	return standing
+}
+
+// isMissedOnlyHere reports whether the host that looks is probably to blame for the silence of a candidate. That one may serve.
+func (j judge) isMissedOnlyHere(c roster.Candidate) bool {
+	if c.IsSilent() {
+		return j.isolated || j.HeardElsewhere[c.Address]
+	}
+	return j.isolated && j.Unanswered[c.Address]
 }
 
 // mayBeServedUnheard reports whether the machine that answers for a virtual IP can be a host of which only

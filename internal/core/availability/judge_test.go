@@ -92,6 +92,14 @@ func TestJudge(t *testing.T) {
 		"a route to a dead host":       {Sight{Services: pair, Hosts: alone, Problems: []problem.Problem{noRoute(b)}}, service, Up},
 		"the others are off":           {Sight{Services: pair, Hosts: alone}, service, Up},
 
+		"dead here, and heard elsewhere": {Sight{Services: orphan, Hosts: three, HeardElsewhere: map[netip.Addr]bool{b: true}}, service, Unknown},
+		"no host has answered": {
+			Sight{Services: web(as(own, roster.Inactive), as(alive(b), roster.Inactive)), Hosts: three, Unanswered: map[netip.Addr]bool{b: true, c: true}}, service, Unknown,
+		},
+		"one host has not answered": {
+			Sight{Services: web(as(own, roster.Inactive), as(alive(b), roster.Inactive)), Hosts: three, Unanswered: map[netip.Addr]bool{b: true}}, service, Down,
+		},
+
 		"no host hears it":            {Sight{Services: pair, Hosts: alone, Problems: mute}, service, Unknown},
 		"a host still replies":        {Sight{Services: pair, Hosts: three, Untold: map[netip.Addr]bool{b: true}, Problems: mute}, service, Up},
 		"one host is deaf, one off":   {Sight{Services: pair, Hosts: alone, Problems: mute[:1]}, service, Up},

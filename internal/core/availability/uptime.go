@@ -23,7 +23,7 @@ type Period struct {
 	// AfterService reports that the host which tells this served clients until From. So the outage is not older,
 	// whatever other hosts have seen.
 	AfterService bool `json:"after_service,omitempty"`
-	// TookOver is when the host which tells this began to serve, if it still does and has seen that.
+	// TookOver is when the host which tells this began to serve, if it has seen that, and has served until From or still does.
 	TookOver time.Time `json:"took_over,omitzero"`
 	// OrEarlier reports that the state may have begun before From, as far as the host knows which tells this.
 	OrEarlier bool `json:"or_earlier,omitempty"`

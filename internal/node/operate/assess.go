@@ -82,6 +82,8 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Untold = &problem.NoReport
 		case a.asked.Sub(a.received) > factsCountAlone && (life.Far || life.Last.IsZero()) && !isHeardByAny(others, h.Address):
 			h.Untold = &problem.NoReport
+		case a.wasOutdated():
+			h.Untold = &problem.NoReport
 		case a.isSilent() && h.IsAlive(): // only its heartbeats come in time
 			h.Untold = &problem.NoReport
 		case a.missed > 0 && c.isDeaf(h.Address): // its facts are from before the fault
@@ -175,6 +177,11 @@ type hostFacts struct {
 
 func (a hostFacts) isSilent() bool {
 	return a.missed >= silentRequests && a.asked.Sub(a.missedSince) >= silentAfter && a.asked.Sub(a.received) >= silentAfter
+}
+
+// wasOutdated reports whether the facts were old already when the host stopped replying. All that has happened in between is not known.
+func (a hostFacts) wasOutdated() bool {
+	return a.missed > 0 && a.missedSince.Sub(a.received) > factsCountAlone
 }
 
 // factsOf returns the facts in a report that a host has just sent.

@@ -174,7 +174,7 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return steps, err
 	case control.Undrain:
 		if !o.DryRun {
-			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of "+drainedPart(o))
+			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of "+drainedPart(o), nil)
 			c.State.EndHold(cause.DrainOrder, o.Alias)
 			c.holdsChanged()
 		}
@@ -202,9 +202,11 @@ func drainedPart(o control.Order) string {
 }
 
 // drained records a drain of this node, or its end, so that mrkmctl why can tell what it led to.
-func (c *Commands) drained(ctx context.Context, o control.Order, reason, text string) {
+// withdrawn are the names that this host leaves.
+func (c *Commands) drained(ctx context.Context, o control.Order, reason, text string, withdrawn []string) {
 	e := control.Commanded(ctx, o.Alias, "%s", text)
 	e.Reason, e.Seconds, e.Note = reason, o.Seconds, o.Reason
+	e.Names = withdrawn
 	c.Journal.Add(e)
 }
 
@@ -289,7 +291,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}
 	}
-	c.drained(ctx, o, string(cause.DrainOrder), "drained "+drainedPart(o)+details)
+	c.drained(ctx, o, string(cause.DrainOrder), "drained "+drainedPart(o)+details, h.Withdrawn)
 	c.State.SetHold(o.Alias, h)
 	c.holdsChanged()
 	for _, name := range h.Withdrawn {

@@ -147,12 +147,17 @@ func (r subjectRecord) untilTakeover(ended hostPeriod) availability.Period {
 	return ended.Period
 }
 
-// afterLastService lets no outage begin before a host has last served clients. Other hosts can miss a short
-// service, and one that was cut off a long one.
+// afterLastService lets no harm begin before a host has last served clients. Other hosts can miss a short
+// service, and one that was cut off a long one. If that service was too short to be proved, the harm may be older.
 func (r subjectRecord) afterLastService(s availability.Standing) availability.Standing {
 	for _, p := range r.lasting {
-		if p.AfterService && s.State == availability.Down && p.From.After(s.Since) {
+		seemedToServe := p.State == s.State && !p.TookOver.IsZero() && p.From.Sub(p.TookOver) > availability.HandOver
+		switch {
+		case p.AfterService && s.State == availability.Down && p.From.After(s.Since):
 			s = datedBy(s, p.Period)
+		case seemedToServe && p.From.Sub(s.Since) > availability.HandOver:
+			s = datedBy(s, p.Period)
+			s.OrEarlier = true
 		}
 	}
 	return s

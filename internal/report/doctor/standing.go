@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -49,12 +50,15 @@ func (a Assessment) Own() netip.Addr {
 	return netip.Addr{}
 }
 
-// unansweredSinceLoss returns [availability.Sight.Unanswered]. Long after a loss, a missed reply says nothing about it.
+// unansweredSinceLoss returns [availability.Sight.Unanswered]. Long after a loss, a missed reply says
+// nothing about it. If all replies are missed, that is the first sign of a loss.
 func (x *search) unansweredSinceLoss() map[netip.Addr]bool {
 	isJustLost := func(h Host) bool {
 		return h.Contact == roster.Silent || h.IsSilent() && x.Now.Sub(h.Since) < datedWithin
 	}
-	if !slices.ContainsFunc(x.Hosts, isJustLost) {
+	isOther := func(h Host) bool { return !h.Own && !h.IsGone() }
+	hasMissedAll := !slices.ContainsFunc(x.Hosts, func(h Host) bool { return isOther(h) && !(h.IsAlive() && h.Unanswered) })
+	if !hasMissedAll && !slices.ContainsFunc(x.Hosts, isJustLost) {
 		return nil
 	}
 	all := map[netip.Addr]bool{}
@@ -64,11 +68,26 @@ func (x *search) unansweredSinceLoss() map[netip.Addr]bool {
 	return all
 }
 
+// heardElsewhere returns [availability.Sight.HeardElsewhere].
+func (x *search) heardElsewhere() map[netip.Addr]bool {
+	all := map[netip.Addr]bool{}
+	for _, witness := range x.telling() {
+		for address, hears := range witness.Facts.Hearing {
+			h := x.hosts[address]
+			if hears && !witness.Own && !witness.Unanswered && h != nil && h.Status == catalog.Dead {
+				all[address] = true
+			}
+		}
+	}
+	return all
+}
+
 // judgeSubjects finds the state of each subject, while each problem is still a fault of its own.
 // The subjects that a fault harms are among its effects, so they pass to the fault that explains it.
 func (x *search) judgeSubjects() {
 	sight := availability.Sight{Services: x.Services, Occupied: x.occupied, Untold: map[netip.Addr]bool{}}
 	sight.Outside, sight.Unanswered = x.isOutside() || x.JustStarted, x.unansweredSinceLoss()
+	sight.HeardElsewhere = x.heardElsewhere()
 	for _, h := range x.Hosts {
 		sight.Hosts = append(sight.Hosts, h.Host)
 		sight.Untold[h.Address] = h.Untold != nil || h.Own && x.JustStarted // it has not found its problems again yet

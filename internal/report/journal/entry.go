@@ -19,7 +19,7 @@ type Event string
 // The events. Those of health, duty and hooks belong to an alias.
 const (
 	Started   Event = "started"   // the daemon started; Why has its version, and Resumed the duties that it continues
-	Stopped   Event = "stopped"   // it ended cleanly; Why has what became of its duties, and Reason is removed after mrkmctl delete-node
+	Stopped   Event = "stopped"   // it ended cleanly; Why has what became of its duties, and Reason is [Released], or removed after mrkmctl delete-node
 	Alive     Event = "alive"     // the last sign of life of a daemon that did not end cleanly
 	Unseen    Event = "unseen"    // it stood still, so nobody has watched its states for Seconds until now
 	Reloaded  Event = "reloaded"  // it read its configuration again; Keys has the changes, or Error the reason why there are none
@@ -84,6 +84,9 @@ const (
 
 	// Found is the reason if Peer was active already when this node met it.
 	Found = "found"
+
+	// Released is the reason of Stopped if the daemon has withdrawn its records, and has kept nothing for the next start.
+	Released = "released"
 
 	// Unchecked is the reason of Healthy if the failing check was removed. Error is its last one.
 	Unchecked = "unchecked"
@@ -154,7 +157,7 @@ type Entry struct {
 	Arguments map[string]string `json:"arguments,omitempty"`
 	Faults    problem.Faults    `json:"faults,omitempty"`
 	// Kind and Names are the subjects of a State. Vacant reports that no host serves them. At is the alias at whose
-	// virtual IP listeners listen.
+	// virtual IP listeners listen. Of a drain, Names are the services without one active host that this host has left.
 	Kind   availability.Kind `json:"kind,omitempty"`
 	Names  []string          `json:"names,omitempty"`
 	Vacant bool              `json:"vacant,omitempty"`

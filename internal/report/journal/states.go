@@ -96,8 +96,9 @@ type noted struct {
 	// interrupted is the outage that a degraded time has followed, or the reverse.
 	interrupted availability.Period
 	harmed      bool // a problem of this host has caused that state, at least for a while
-	// afterService, orEarlier: see [availability.Period].
+	// afterService, orEarlier, tookOver: see [availability.Period].
 	afterService, orEarlier bool
+	tookOver                time.Time
 	// unnoticed is the number of seconds from since, if that is a last good check or poll, to the look that found the state.
 	unnoticed float64
 }
@@ -169,7 +170,7 @@ func (s *States) Update(look Look) []Entry {
 		if goesOn { // the new manner dates from this look, and casts no doubt on the beginning
 			standing.Since, c.cause.NoticedLate, c.cause.BeginsEarly = time.Time{}, false, false
 		}
-		if standing.Vacant && s.wasServedSince(standing) {
+		if standing.Vacant && s.mayBeServedSince(standing) {
 			mayHaveDiedTogether := len(look.Silent) > len(s.silent)
 			standing.Since, standing.OrEarlier = time.Time{}, standing.OrEarlier && mayHaveDiedTogether
 		}
@@ -195,6 +196,7 @@ func (s *States) Update(look Look) []Entry {
 		if isOld && before.state == c.state {
 			c.since, c.harmed, c.afterService = before.since, c.harmed || before.harmed, before.afterService
 			c.orEarlier, c.unnoticed, c.interrupted = before.orEarlier, before.unnoticed, before.interrupted
+			c.tookOver = before.tookOver
 		} else {
 			c.orEarlier = standing.OrEarlier || !s.sawBeginning(c, before, standing.Vacant || standing.FromLastGood)
 			if c.orEarlier && (standing.FromLastGood || c.code == problem.CheckFails.Code || c.cause.BeginsEarly) {
@@ -206,6 +208,9 @@ func (s *States) Update(look Look) []Entry {
 			wasHere := s.servedHere[c.Name] || look.ServedHere[c.Name] || outlivedLost
 			isVacantToOthers := c.isVacancy() || standing.Unfinished && c.state == availability.Down
 			c.afterService = isVacantToOthers && wasHere && before.isServed() && c.changed.After(before.changed)
+			if s.servedHere[c.Name] {
+				c.tookOver = s.tookOver[c.Subject]
+			}
 			s.noteEnd(c.Subject, before, c.changed)
 			c.bridge(before)
 			c.afterService = c.afterService || look.ServedHere[c.Name] && s.endsLongService(c, before)
@@ -243,11 +248,13 @@ func (s *States) noteServed(look Look) {
 	s.servedHere, s.servedUntil = look.ServedHere, until
 }
 
-// wasServedSince reports whether another host has served after the last sign of life from which a vacancy dates.
-func (s *States) wasServedSince(vacancy availability.Standing) bool {
+// mayBeServedSince reports whether another host has served after the last sign of life from which a
+// vacancy dates, or whether that sign is older than all looks.
+func (s *States) mayBeServedSince(vacancy availability.Standing) bool {
 	_, wasLost := s.silent[vacancy.Lost]
 	servedOn := wasLost && s.latest[vacancy.Subject].isServed() || s.servedHere[vacancy.Name]
-	return servedOn || s.tookOver[vacancy.Subject].Sub(vacancy.Since) > 2*time.Second
+	isUnwatched := vacancy.Lost.IsValid() && vacancy.Since.Before(s.first)
+	return servedOn || isUnwatched || s.tookOver[vacancy.Subject].Sub(vacancy.Since) > 2*time.Second
 }
 
 // noteHarms keeps the causes of a look, and forgets those of subjects that the host no longer has.
@@ -529,7 +536,7 @@ func (s *States) Lasting() (all []availability.Period) {
 			continue
 		}
 		p := availability.Period{Subject: subject, State: n.state, From: n.since, AfterService: n.afterService, OrEarlier: n.orEarlier, Unnoticed: n.unnoticed}
-		if s.servedHere[subject.Name] {
+		if p.TookOver = n.tookOver; s.servedHere[subject.Name] {
 			p.TookOver = s.tookOver[subject]
 		}
 		all = append(all, p)

@@ -11,9 +11,12 @@ import (
 
 // This file finds the cuts of which no journal says on which side the clients were.
 
+// isOfPath reports whether a reason says only that Other did not hear Node, which has outlasted that silence.
+func (r Reason) isOfPath() bool { return r.Code == Unheard || r.Code == Silence && r.Other.IsValid() }
+
 // isDisputed reports whether a host that was replaced as unheard may have served all clients. With a lease, it has not.
 func (s *story) isDisputed(r Reason) bool {
-	if r.Code != Unheard || s.service.IsExclusive() {
+	if !r.isOfPath() || s.service.IsExclusive() {
 		return false
 	}
 	silent, soon := s.unheardTime(r), r.Time.Add(heardLately)
@@ -46,7 +49,7 @@ func (t *timeline) unheardTime(r Reason) span {
 // disputedParts returns when the host of a disputed reason served in a span, by its own records.
 func (s *story) disputedParts(r Reason, when span) (all []*lapse) {
 	for _, t := range selected(s.tenures, func(t *tenure) bool { return t.node == r.Node }) {
-		own := selected(t.lapses, func(l *lapse) bool { return l.why.Code != Unheard })
+		own := selected(t.lapses, func(l *lapse) bool { return !l.why.isOfPath() })
 		for _, served := range t.services(own) {
 			if part := served.within(when); part.to.After(part.from) {
 				all = append(all, &lapse{part, r})

@@ -46,6 +46,11 @@ func (s *story) awaitedRepair(o *outage) bool {
 	return o.next != nil && o.reasons[0].Code != Unserved && s.failedCheckOn(o.next.node, s.middle(o)) != nil
 }
 
+// outlastedAttempts reports whether an outage went on for long beside failed takeovers. Any other host could have tried meanwhile.
+func (s *story) outlastedAttempts(o *outage) bool {
+	return o.length(s.now) >= calm && slices.ContainsFunc(during(s.timeline.events[s.alias], o.span), (*Event).isFailure)
+}
+
 // wasHeldDuring reports whether an order that has ended since has kept a host from ending an outage.
 func (s *story) wasHeldDuring(host netip.Addr, o *outage) bool {
 	order, lasted := s.orderOn(host, s.middle(o))
@@ -188,10 +193,26 @@ func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) (_ Code, sin
 	case news == nil:
 	case news.is(journal.Left):
 		return StandbyStopped, news.Time
+	case s.isHeardByAny(host, at):
 	case news.is(journal.Lost) && (news.Time.Before(o.from) || news.Node != o.reasons[0].Node):
 		return StandbySilent, news.Time
 	}
 	return "", since
+}
+
+// isHeardByAny reports whether a daemon that had met a host did not miss it at a time. Then those that did were cut off from it.
+func (s *story) isHeardByAny(host netip.Addr, at time.Time) bool {
+	noticing := span{at, at.Add(estimateLags)}
+	for witness := range s.runs {
+		met := s.lastOn(witness, at, func(e *Event) bool { return e.Entry.Peer == host && e.is(journal.Joined, journal.Lost, journal.Left) })
+		if met == nil || !met.is(journal.Joined) || !met.run.has(noticing.to) || noticing.to.After(s.now) {
+			continue
+		}
+		if !slices.ContainsFunc(s.missesOf(host, noticing), func(m *miss) bool { return m.by == witness }) {
+			return true
+		}
+	}
+	return false
 }
 
 // orderOn returns the order that kept a host from taking over at a time, such as "drained by alice",
@@ -213,22 +234,30 @@ func (s *story) orderOn(host netip.Addr, at time.Time) (string, span) {
 
 // commandOn returns the command of a kind that was in force on a host at a time, or nil, and how long it lasted.
 func (s *story) commandOn(host netip.Addr, at time.Time, order cause.Order) (_ *Event, lasted span) {
-	isCommand := func(e *Event) bool {
-		kind := e.Entry.CommandKind()
-		return e.is(journal.Commanded) && e.Entry.Error == "" && (kind == order || string(kind) == order.End())
-	}
+	isCommand := func(e *Event) bool { return e.isCommand(order) }
 	e := s.lastOn(host, at, isCommand)
 	if e == nil || e.Entry.CommandKind() != order {
 		return nil, span{}
 	}
-	lasted = span{e.Time, s.nextOn(host, at, isCommand)}
-	if e.Entry.Seconds > 0 {
-		lasted.to = earliest(lasted.to, e.Time.Add(seconds(e.Entry.Seconds)))
-	}
+	lasted = span{e.Time, earliest(s.nextOn(host, at, isCommand), e.expiry())}
 	if !lasted.has(at) {
 		return nil, span{}
 	}
 	return e, lasted
+}
+
+// isCommand reports whether an operator has given an order of a kind, or has ended one.
+func (e *Event) isCommand(order cause.Order) bool {
+	kind := e.Entry.CommandKind()
+	return e.is(journal.Commanded) && e.Entry.Error == "" && (kind == order || string(kind) == order.End())
+}
+
+// expiry returns when the order of an event ends by itself, or forever.
+func (e *Event) expiry() time.Time {
+	if e.Entry.Seconds == 0 {
+		return forever
+	}
+	return e.Time.Add(seconds(e.Entry.Seconds))
 }
 
 func isHealth(e *Event) bool { return e.is(journal.Healthy, journal.Unhealthy) }

@@ -116,7 +116,7 @@ func (s *story) outages() []*outage {
 		}
 		o.unseen = s.withUnwitnessed(o, s.unseenParts(o))
 		o.endIfServedAgain()
-		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], Reason.isFault)...)
+		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], s.addsCause)...)
 		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o)
 	}
 	if o := last(all, (*outage).lasts); o != nil {
@@ -129,8 +129,12 @@ func (s *story) outages() []*outage {
 	return selected(all, func(o *outage) bool { return o.isNoticeable(s.now) && o.to.After(horizon) })
 }
 
-// isFault is false for the wait until a new host has proved itself. That only dates the end of an outage.
-func (r Reason) isFault() bool { return r.problem != string(problem.UnitsUnproven.Code) }
+// addsCause reports whether a later reason of an outage says why a host did not serve. The wait until a new
+// host has proved itself only dates the end. An unknown cause would hide what else the journal of its host has.
+func (s *story) addsCause(r Reason) bool {
+	saysNothing := r.Code == Unknown && s.hasJournal(r.Node, r.Time)
+	return !saysNothing && r.problem != string(problem.UnitsUnproven.Code)
+}
 
 // gapsInService returns the times between those in which a host served clients, and the time after the last one.
 func (s *story) gapsInService() (all []*outage) {
@@ -219,7 +223,7 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 
 // unprovenFor returns how long a service has to last to have ended the outage before it.
 func (by service) unprovenFor() time.Duration {
-	if by.end.Code == Dying && by.from.Equal(by.by.from) {
+	if showsLate := by.end.Code == Dying || by.end.isClientError(); showsLate && by.from.Equal(by.by.from) {
 		return availability.FirstLook
 	}
 	return moment

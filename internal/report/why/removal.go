@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
@@ -26,6 +27,22 @@ func (s *story) withdrawals(node netip.Addr) (all []*lapse) {
 		} else if s.startedWithout(r, back) {
 			all = append(all, &lapse{span{r.event.run.back, back}, why})
 		}
+	}
+	return all
+}
+
+// drains returns the times in which a drain had taken a host out of a name. Without an active host, no release records that.
+func (s *story) drains(node netip.Addr) (all []*lapse) {
+	open := map[string]*lapse{} // by the alias of the command: the drain of the whole host has its own end
+	for _, e := range selected(s.events, func(e *Event) bool { return e.Node == node && e.isCommand(cause.DrainOrder) }) {
+		if before := open[e.Entry.Alias]; before != nil {
+			before.to = earliest(before.to, e.Time)
+		}
+		if !slices.Contains(e.Entry.Names, s.alias) {
+			continue
+		}
+		l := &lapse{span{e.Time, e.expiry()}, Reason{Code: Drained, Node: node, User: e.Entry.User, Detail: e.Entry.Note}}
+		open[e.Entry.Alias], all = l, append(all, l)
 	}
 	return all
 }

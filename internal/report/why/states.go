@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
-	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/journal"
@@ -309,9 +308,6 @@ func (s *story) addHarms() {
 		if l.why.Code == Unknown && !s.dutiless { // an active host of an earlier release that meets others seems unhealthy, and serves
 			continue
 		}
-		if drain := s.drainBehind(r); drain != nil {
-			l.from, l.why = drain.Time, Reason{Code: Drained, Node: drain.Node, User: drain.Entry.User, Detail: drain.Entry.Note}
-		}
 		r.told = true
 		if r.endsWithDaemon() {
 			l.to = r.event.run.back
@@ -344,23 +340,6 @@ func (s *story) addIdleHosts() {
 			}
 		}
 	}
-}
-
-// drainBehind returns the drain that has taken the host of a record out of a name, or nil. Without an
-// active host, no release records that. A drain leaves the last host in the name.
-func (s *story) drainBehind(r *record) *Event {
-	host := r.event.Node
-	drain, _ := s.commandOn(host, r.event.Time, cause.DrainOrder)
-	if !s.dutiless || r.isHarm() || drain == nil {
-		return nil
-	}
-	servedThen := func(t *tenure) bool {
-		return t.node != host && slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.has(drain.Time) })
-	}
-	if !slices.ContainsFunc(s.tenures, servedThen) {
-		return nil
-	}
-	return drain
 }
 
 // hasLinkLapse reports whether the host of a record has noted that a virtual IP was cut off then.

@@ -166,7 +166,11 @@ func (t *tenure) ending() Reason {
 func (s *story) silence(t, before *tenure) Reason {
 	node, silent := t.took.Entry.Cause.Node, span{s.listensSince(t), t.took.Time}
 	if before == nil || before.seen {
-		return Reason{Code: Silence, Node: node}
+		why := Reason{Code: Silence, Node: node}
+		if s.wasOutlasted(t) {
+			why.Other = t.node
+		}
+		return why
 	}
 	explains := func(l *lapse) bool {
 		return (l.why.Code == LinkDown || l.why.Code == Stopped) && silent.isMostlyIn(l.span)
@@ -183,6 +187,16 @@ func (s *story) silence(t, before *tenure) Reason {
 		return before.end
 	}
 	return Reason{Code: Silence, Node: node}
+}
+
+// wasOutlasted reports whether the daemon that a host has replaced for its silence was heard again. Then the fault can be at either end.
+func (s *story) wasOutlasted(t *tenure) bool {
+	silent := t.took.Entry.Cause.Node
+	if t.end.Code == Yielded && t.end.Other == silent {
+		return true
+	}
+	m := s.silenceAt(path{t.node, silent}, t.took.Time)
+	return m != nil && m.isShort && !slices.ContainsFunc(s.changeovers[silent], func(c span) bool { return c.has(t.took.Time) })
 }
 
 // stoodStill reports whether a standstill explains a silence. A daemon dates one from the first timer that it has missed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -60,6 +61,7 @@ type replay struct {
 	hadDuty    bool
 	withdrawn  []*lapse               // the host did not have the alias
 	excluded   []*lapse               // the host was not in the cluster
+	drained    []*lapse               // the host had left the name
 	sick, down *lapse                 // the check fails; no client reaches the host
 	diverted   *lapse                 // the cloud delivers the address elsewhere
 	sickAt     time.Time              // when the host noted sick
@@ -72,7 +74,7 @@ type replay struct {
 
 // replay adds the tenures that the journal of a host has.
 func (s *story) replay(node netip.Addr) {
-	r := &replay{story: s, node: node, withdrawn: s.withdrawals(node), excluded: s.exclusions(node)}
+	r := &replay{story: s, node: node, withdrawn: s.withdrawals(node), excluded: s.exclusions(node), drained: s.drains(node)}
 	r.host, _ = s.service.Candidate(node)
 	if r.servesAlways() {
 		r.begin(nil)
@@ -128,7 +130,7 @@ func (r *replay) begin(e *Event) {
 	}
 	t.lapses = selected([]*lapse{r.sick, r.down}, func(l *lapse) bool { return l != nil })
 	if r.dutiless { // a duty ends with an entry of its own
-		t.lapses = slices.Concat(t.lapses, r.withdrawn, r.excluded)
+		t.lapses = slices.Concat(t.lapses, r.withdrawn, r.excluded, r.drained)
 	}
 	r.open = t
 	r.hadDuty = true
@@ -243,14 +245,24 @@ func (s *story) mayBeLonger(o *outage) bool {
 	if slices.ContainsFunc(during(s.timeline.events[s.alias], span{o.to, o.to}.widened(moment)), (*Event).dropsCheck) {
 		return true
 	}
-	return s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
-		return s.isUnwatchedBeside(t, o) || o.followsUnrecorded(t) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
+	return s.endsByAssumption(o) || s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+		return s.isUnwatchedBeside(t, o) || s.followsUnrecorded(o, t) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
 }
 
-// followsUnrecorded reports whether an outage begins with a takeover from a host whose journal is missing. It may have begun there.
-func (o *outage) followsUnrecorded(t *tenure) bool {
-	return t.seen && !o.isCausedBy(t.node) && o.from.Sub(t.to).Abs() < moment
+// followsUnrecorded reports whether an outage may have begun earlier, on a host whose journal is missing.
+// Other hosts record the health of an active host until a takeover, and never the health of a name.
+func (s *story) followsUnrecorded(o *outage, t *tenure) bool {
+	return t.seen && (s.dutiless || !o.isCausedBy(t.node)) && o.from.Sub(t.to).Abs() < moment
+}
+
+// endsByAssumption reports whether an outage of a name ends only because its witness has stopped or was cut off.
+// A host without a journal is assumed to serve from then on, and no record confirms that.
+func (s *story) endsByAssumption(o *outage) bool {
+	isRecovery := func(r *record) bool {
+		return (r.state == availability.Up || r.state == availability.Degraded) && r.from.Sub(o.to).Abs() < moment
+	}
+	return s.dutiless && o.next != nil && o.next.seen && !slices.ContainsFunc(s.serviceRecords(), isRecovery)
 }
 
 // beginsWithWatch reports whether client checks have found an outage as soon as they could, after a takeover or a start of the daemon.
@@ -298,7 +310,7 @@ func (r *replay) restart(e *Event) {
 			r.open.mayEndLater = true
 		}
 		r.close(before.to, r.stopped(r.node, before))
-	case e.Time.Sub(before.to) > restartKeeps:
+	case before.stop.Entry.Reason == journal.Released, e.Time.Sub(before.to) > restartKeeps:
 		r.lapse(before.to, r.stopped(r.node, before)).to = e.Time
 	}
 	if continues && r.open == nil {

@@ -288,9 +288,10 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 	if v.has("target") {
 		e.Target = s.node(v["target"]).Address
 	}
+	e.Names = strings.Fields(v["names"])
 	switch event {
 	case journal.State:
-		e.Alias, e.Kind, e.Names = "", availability.Kind(v["kind"]), strings.Fields(v["names"])
+		e.Alias, e.Kind = "", availability.Kind(v["kind"])
 		e.Vacant, e.Peers, e.ByResolver = v.has("vacant"), v.addresses("peers"), v.has("resolver")
 		e.TestedBy = strings.Fields(v["tested"])
 	case journal.Started, journal.Stopped, journal.Alive, journal.Unseen, journal.Reloaded, journal.Lost, journal.Joined, journal.Left, journal.Removed, journal.Replaced, journal.Missed, journal.Deaf:

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -209,6 +211,77 @@ func TestRebootBesideCutOffStandby(t *testing.T) {
 			n.repair(off)
 			time.Sleep(15 * time.Second)
 			n.judgeHistory()
+		})
+	}
+}
+
+// A standby was cut off, took over, and gave way again. That stays no outage when the active host is lost with its journal.
+func TestCutOffStandbyOutlivesActiveHost(t *testing.T) {
+	for _, size := range []layout{pair, trio} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, plainSetup, size, true, 1)
+			defer n.Stop()
+			cut := n.inject(switchFault, n.Hosts[1])
+			n.watch(6 * time.Second)
+			n.repair(cut)
+			n.watch(2 * time.Minute)
+			n.inject(powerLoss, n.Hosts[0])
+			n.watch(20 * time.Second)
+			n.wantHistory("1 outage", "server-02 did not hear server-01")
+		})
+	}
+}
+
+// The same, but the standby has the better priority, and keeps the service after its cut.
+func TestCutOffStandbyKeepsService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pair, true, 1)
+		defer n.Stop()
+		n.order(n.Hosts[0], control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
+		n.watch(20 * time.Second)
+		cut := n.inject(switchFault, n.Hosts[0])
+		n.watch(6 * time.Second)
+		n.repair(cut)
+		n.watch(20 * time.Second)
+		n.inject(powerLoss, n.Hosts[1])
+		n.wantHistory("perhaps an outage", "server-01 did not hear server-02", "!was down for")
+	})
+}
+
+// A host without its cable has had an outage all the time. The next host has served for some seconds of it.
+func TestShortServiceEndsOutageOfCutOffHost(t *testing.T) {
+	for untilCrash := 8 * time.Second; untilCrash < 9*time.Second; untilCrash += 250 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, unitsSetup, pairAndThird, true, 1)
+			defer n.Stop()
+			cut := n.inject(cableLoss, n.Hosts[0])
+			n.watch(untilCrash)
+			n.deploy(unitCrash)
+			n.watch(6500 * time.Millisecond)
+			n.repair(cut)
+			n.watch(10 * time.Second)
+			n.wantHeadline(n.Hosts[2], "is DOWN for")
+		})
+	}
+}
+
+// The former host is back from a cut, and gets the service again. A host that has not met it yet calls nothing down.
+func TestBystanderMeetsReturningHostLate(t *testing.T) {
+	for seed := range uint64(3) {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, plainSetup, pairInRooms, false, seed)
+			defer n.Stop()
+			cut := n.inject(switchFault, n.Hosts[0])
+			time.Sleep(33 * time.Second)
+			n.repair(cut)
+			for range 10 {
+				time.Sleep(time.Second / 2)
+				for _, bystander := range n.Hosts[2:] {
+					if standingOn(t, bystander).State == availability.Down {
+						n.wrong("%s calls it down, and the client %s", nameOf(bystander), n.outcome())
+					}
+				}
+			}
 		})
 	}
 }

@@ -139,6 +139,8 @@ func (n *night) judgeStatus() {
 	case mustShow && n.canAllTell(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
 		n.wrong("no client is served, and all hosts can tell")
 	case cannotTest && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
+	case n.wasCutOff(h, now.Add(-inexact), now) && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested):
+	case state == availability.Degraded && slices.ContainsFunc(v.Causes, keepsDying) && n.count(unitCrash) > 1: // see docs/units.md
 	case n.hasJustReturned() && state == availability.Degraded && slices.ContainsFunc(v.Causes, awaitsTest):
 	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
 		n.wrong("all clients are served")
@@ -156,10 +158,7 @@ func (n *night) judgeStatus() {
 		if strings.Contains(c.Cause, "is dead") && slices.ContainsFunc(n.faults, hasJustStarted) {
 			continue // see "dead" in docs/limits.md
 		}
-		wasJustCutOff := func(f *nightFault) bool {
-			return n.hits(f, h) && now.Sub(f.to) < inexact && slices.Contains(silences, f.trouble)
-		}
-		if n.isOfName && c.Kind == problem.KindDead && slices.ContainsFunc(n.faults, wasJustCutOff) {
+		if n.isOfName && c.Kind == problem.KindDead && n.wasCutOff(h, now.Add(-repairShows), now) {
 			continue // it misses other hosts until gossip finds them: see docs/limits.md
 		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
@@ -169,6 +168,18 @@ func (n *night) judgeStatus() {
 }
 
 func isUntested(f doctor.Finding) bool { return f.Code == problem.Untested.Code }
+
+func keepsDying(f doctor.Finding) bool { return f.Code == problem.UnitKeepsDying.Code }
+
+// count returns how often a trouble has happened.
+func (n *night) count(trouble trouble) (times int) {
+	for _, f := range n.faults {
+		if f.trouble == trouble {
+			times++
+		}
+	}
+	return times
+}
 
 func awaitsTest(f doctor.Finding) bool { return f.Code == problem.StillUnreached.Code }
 
@@ -190,7 +201,7 @@ func (n *night) judgeHistory() why.History {
 	past := historyOn(n.t, h, sim.Service, n.begin)
 	for _, in := range past.Incidents {
 		if !n.isInUntoldSplit(in.Begin, past) {
-			n.judgeIncident(in, past)
+			n.judgeIncident(in, past, h)
 		}
 	}
 	n.judgeUptime(past)
@@ -206,7 +217,14 @@ func (n *night) isInUntoldSplit(at time.Time, past why.History) bool {
 	})
 }
 
-func (n *night) judgeIncident(in why.Incident, past why.History) {
+// wasCutOff reports whether a host had no network at some moment between two times. Then no other host has responded to it.
+func (n *night) wasCutOff(h *sim.Host, from, to time.Time) bool {
+	return slices.ContainsFunc(n.faults, func(f *nightFault) bool {
+		return n.hits(f, h) && slices.Contains(silences, f.trouble) && !f.from.After(to) && !cmp.Or(f.to, to).Before(from)
+	})
+}
+
+func (n *night) judgeIncident(in why.Incident, past why.History, asked *sim.Host) {
 	end := cmp.Or(in.End, past.Until)
 	for i, r := range in.Reasons {
 		slack := inexact
@@ -217,7 +235,12 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 		if r.Node.IsValid() {
 			host = r.Node.String()
 		}
-		if n.isInvented(in.Causes[i], host, in.Begin.Add(-slack), end.Add(slack-inexact+requestEvery)) {
+		until := end.Add(slack - inexact + requestEvery)
+		if r.Code == why.Crashed && in.Out == 0 { // only its last sign of life dates it
+			until = until.Add(journal.AliveEvery)
+		}
+		missedIt := (r.Code == why.StandbySilent || r.Code == why.Silence && in.Out == 0) && n.wasCutOff(asked, in.Begin, end)
+		if !missedIt && n.isInvented(in.Causes[i], host, in.Begin.Add(-slack), until) {
 			n.wrong("%s, and this cause is invented: %s", in.Title, in.Causes[i])
 		}
 	}
@@ -232,7 +255,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History) {
 	// lacks reports whether the client has failed in a time beside the outage, which no other outage has.
 	lacks := func(from, to time.Time) bool {
 		middle := from.Add(to.Sub(from) / 2)
-		return !in.Unsure && n.failedAlways(from, to) && !slices.ContainsFunc(past.Periods, func(p availability.Period) bool {
+		return !in.Unsure && n.failedAlways(from, to) && !n.isUnseenByGossip(middle, past) && !slices.ContainsFunc(past.Periods, func(p availability.Period) bool {
 			return p.State == availability.Down && p.From.Before(middle) && cmp.Or(p.To, past.Until).After(middle)
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
@@ -28,8 +29,8 @@ func withoutActiveHost(_ *testing.T, c *sim.Cluster) {
 // doubt while those disagree, or still lead to a host that has failed although another one works.
 func (n *night) outcomeOfName() outcome {
 	works := func(h *sim.Host) bool { return h.Works() && !n.has(h, silences...) }
-	hasSpare := slices.ContainsFunc(n.present(n.candidates), func(h *sim.Host) bool { return works(h) && !n.has(h, hostDrain) })
-	mayBeServed, mayFail := hasSpare, false
+	isSpare := func(h *sim.Host) bool { return works(h) && (!n.has(h, hostDrain) || staysInName(h)) }
+	mayBeServed, mayFail := slices.ContainsFunc(n.present(n.candidates), isSpare), false
 	for _, resolver := range n.present(n.Hosts) {
 		if !resolver.Running() {
 			continue
@@ -49,6 +50,15 @@ func (n *night) outcomeOfName() outcome {
 		return clientFails
 	}
 	return clientServed
+}
+
+// staysInName reports whether a host offers the name, as it does after the drain of the last host.
+func staysInName(h *sim.Host) bool {
+	if !h.Running() {
+		return false
+	}
+	own, _ := roster.ServiceOf(h.Core().View(), sim.Service, nil).Candidate(h.Addr)
+	return own.Serves()
 }
 
 // isUnseenByGossip reports whether a time is in a silence that gossip may not have found yet: the hosts of a name have
@@ -170,6 +180,135 @@ func TestDrainOfLastHostIsNoReason(t *testing.T) {
 		if n.outcome() != clientServed {
 			n.wrong("the drain keeps clients away")
 		}
+	})
+}
+
+// A stop takes the last working host out of the name at once, however soon it is back. A restart does not.
+func TestShortStopOfLastHost(t *testing.T) {
+	for absence, want := range map[trouble]string{daemonStop: "was down for 3", daemonRestart: "!was down"} {
+		nightOfName(t, pair, func(n *night) {
+			n.inject(serviceCrash, n.Hosts[1])
+			n.watch(20 * time.Second)
+			away := n.inject(absence, n.Hosts[0])
+			time.Sleep(3 * time.Second)
+			n.repair(away)
+			n.watch(15 * time.Second)
+			n.wantHistory(want)
+		})
+	}
+}
+
+// The table still has a dead host, so a drain takes the last working one out of the name.
+func TestDrainJustAfterLoss(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		off := n.inject(powerLoss, n.Hosts[0])
+		n.watch(5 * time.Second)
+		n.inject(hostDrain, n.Hosts[1])
+		n.watch(30 * time.Second)
+		n.repair(off)
+		n.watch(15 * time.Second)
+		n.wantHistory("an operator drained server-02", "!cause is not known")
+	})
+}
+
+// The drained host is no spare: without it, the failure of the other one is an outage, even if the drained host has recorded nothing.
+func TestFailureBesideDrainedHostOfName(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		drain := n.inject(hostDrain, n.Hosts[1])
+		n.watch(10 * time.Second)
+		n.inject(daemonRestart, n.Hosts[1])
+		crash := n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(4 * time.Second)
+		n.repair(crash)
+		time.Sleep(time.Second)
+		n.repair(n.lasting()[1])
+		n.repair(drain)
+		n.watch(15 * time.Second)
+		n.wantHistory("1 outage", "Cause: the health check on server-01 failed", "no failover to server-02")
+	})
+}
+
+// A host reboots during an outage, and has not recorded the error of its check again.
+func TestRebootHidesNoCause(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[0])
+		n.watch(2 * time.Second)
+		n.inject(serviceCrash, n.Hosts[1])
+		n.watch(30 * time.Second)
+		n.repair(n.inject(powerLoss, n.Hosts[0]))
+		n.watch(2 * time.Second)
+		n.wantHistory("no failover to server-01", "!cause is not known")
+	})
+}
+
+// A daemon that starts does not know for how long the one before it has served after the loss of the other host.
+func TestNewDaemonDatesNoOutage(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		n.inject(powerLoss, n.Hosts[1])
+		n.watch(15 * time.Second)
+		n.inject(serviceCrash, n.Hosts[0])
+		n.repair(n.inject(powerLoss, n.Hosts[0]))
+		n.watch(10 * time.Second)
+		n.wantHeadline(n.Hosts[2], "is DOWN for at least")
+	})
+}
+
+// Only the journal of a stopped host says that its check had failed long before the stop.
+func TestStoppedHostTakesBeginningAlong(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		off := n.inject(powerLoss, n.Hosts[1])
+		n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(30 * time.Second)
+		n.inject(daemonStop, n.Hosts[0])
+		time.Sleep(5 * time.Second)
+		n.repair(off)
+		n.watch(5 * time.Second)
+		n.wantHistory("was down for at least")
+	})
+}
+
+// A host is cut off in an outage, just before another one recovers. It cannot know that the name is still down.
+func TestCutOffHostOfNameMissesRecovery(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		n.deploy(serviceCrash)
+		time.Sleep(20 * time.Second)
+		n.inject(switchFault, n.Hosts[0])
+		n.repair(n.lasting()[1])
+		time.Sleep(9 * time.Second)
+		n.judgeAlarm(n.Hosts[0])
+	})
+}
+
+// Only a host that was cut off itself has missed the first one, whose journal is lost later.
+func TestCutOffWitnessBlamesNobody(t *testing.T) {
+	nightOfName(t, quartet, func(n *night) {
+		cut := n.inject(switchFault, n.Hosts[1])
+		time.Sleep(15 * time.Second)
+		n.deploy(serviceCrash)
+		time.Sleep(25 * time.Second)
+		n.repair(cut)
+		time.Sleep(5 * time.Second)
+		n.repair(n.lasting()[3])
+		time.Sleep(20 * time.Second)
+		n.inject(powerLoss, n.Hosts[0])
+		n.wantHistory("was down", "!no failover to server-01: it did not respond")
+	})
+}
+
+// The only witness of an outage loses its power, and the journal of the other host is missing later.
+func TestOutageOutlastsItsWitness(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.deploy(serviceCrash)
+		time.Sleep(20 * time.Second)
+		off := n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(20 * time.Second)
+		for _, fault := range n.lasting()[:2] {
+			n.repair(fault)
+		}
+		n.repair(off)
+		time.Sleep(10 * time.Second)
+		n.inject(powerLoss, n.Hosts[0])
+		n.wantHistory("was down for about")
 	})
 }
 

@@ -26,11 +26,18 @@ func (n *night) judgeCount(past why.History) {
 			return in.Out > 0 && in.Times == 1 && in.Begin.Before(ended) && cmp.Or(in.End, past.Until).After(p.From)
 		}
 		isSecond := !ended.IsZero() && p.From.After(ended) && !slices.ContainsFunc(past.Incidents, hasBoth)
-		if isSecond && n.failedAlways(ended.Add(-inexact), p.From.Add(inexact)) {
+		if isSecond && !isUnknownAt(past, ended) && n.failedAlways(ended.Add(-inexact), p.From.Add(inexact)) {
 			n.wrong("one outage is told as two, with a pause of %v at %s", p.From.Sub(ended), ended.UTC().Format(time.TimeOnly))
 		}
 		ended = p.To
 	}
+}
+
+// isUnknownAt reports whether a history that lacks a journal says so of the moment after a time.
+func isUnknownAt(past why.History, at time.Time) bool {
+	return len(past.Missing) > 0 && slices.ContainsFunc(past.Uptimes, func(u why.Uptime) bool {
+		return slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return g.From.Equal(at) })
+	})
 }
 
 // longOutage is longer than any failover, so the other hosts need a reason, too.

@@ -226,3 +226,35 @@ func TestLaterFaultOfNextHostIsNoCause(t *testing.T) {
 		n.wantHistory("2 outages", "!afterwards")
 	})
 }
+
+// The host that looks has last asked during a fault that is long over. That report does not stand for a host that falls silent.
+func TestOldReportIsNoNews(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		fault := n.inject(badRelease, active)
+		time.Sleep(5 * time.Second)
+		n.wantHeadline(n.Hosts[2], "is DOWN")
+		n.repair(fault)
+		time.Sleep(10 * time.Second)
+		n.inject(switchFault, active)
+		n.wantHeadline(n.Hosts[2], "!DOWN", "not known")
+	})
+}
+
+// The takeovers of two hosts wait for data, until the primary is back. The history also says why the drained host did not try.
+func TestDrainBesideFailedTakeovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, databaseSetup, quartet, true, 1)
+		defer n.Stop()
+		drain := n.inject(hostDrain, n.Hosts[0])
+		time.Sleep(15 * time.Second)
+		cut := n.inject(cableLoss, n.Hosts[1])
+		time.Sleep(2 * time.Second)
+		n.inject(serverHang, n.Hosts[2])
+		time.Sleep(13 * time.Second)
+		n.repair(drain)
+		time.Sleep(4 * time.Second)
+		n.repair(cut)
+		time.Sleep(20 * time.Second)
+		n.wantHistory("no failover to server-01 for", "it was drained")
+	})
+}
