@@ -32,6 +32,7 @@ import (
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/host/vip"
 	"murakumo/internal/host/watchdog"
+	"murakumo/internal/lib/netio"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/node/clientcheck"
 	"murakumo/internal/node/duty"
@@ -308,6 +309,10 @@ func (c *Core) allParts() []part {
 	}
 	if c.leases.Arbiter != nil {
 		parts = append(parts, part{in: serves, run: c.leases.Arbiter.Run, problems: c.leases.Arbiter.Problems})
+	}
+	if !c.Simulated {
+		loopback := &health.Loopback{Listening: netio.Listening, IsHealthy: c.health.IsHealthy}
+		parts = append(parts, part{problems: func() []problem.Problem { return loopback.Problems(c.config()) }})
 	}
 	if !c.Simulated && systemd.Runs() {
 		parts = append(parts, part{in: looks, run: func(ctx context.Context) error { return c.health.WatchEndings(ctx, c.config) }})

@@ -41,3 +41,36 @@ alias:
 	l.standby.prints(t, "mrkmctl status", "so app has no standby")
 	l.standby.prints(t, "mrkmctl why app --since 1h", killed, unstarted)
 }
+
+// TestServerLeftAtLoopback: a deploy binds nginx to 127.0.0.1 on both hosts of a name. The checks pass, and no client is served.
+func TestServerLeftAtLoopback(t *testing.T) {
+	parallel(t)
+	l := newUnitLab(t)
+	hosts := []*dataHost{l.active, l.standby}
+	listen := func(at string) {
+		for _, h := range hosts {
+			write(t, h.Path("/etc/nginx/conf.d/app.conf"), "server { listen "+at+"; return 200 served; }\n", 0o644)
+			h.shell(t, "systemctl restart nginx")
+		}
+	}
+	listen("8080")
+	for _, h := range hosts {
+		write(t, h.Path("/etc/murakumo.yml"), "auth-key: /etc/murakumo.key\nhost: "+h.addr+"\ninitial-nodes: "+l.active.addr+
+			"\nalias:\n  - name: app\n    check: http_get '/', port=8080\n", 0o600)
+		h.shell(t, "systemctl start murakumo")
+	}
+	client := "curl --silent --max-time 2 http://" + l.active.addr + ":8080/ || echo failed with $?"
+	for _, h := range hosts {
+		h.prints(t, "mrkmctl status", "OK: app works")
+	}
+	l.standby.prints(t, client, "served")
+
+	listen("127.0.0.1:8080")
+	l.standby.prints(t, client, "failed with 7")
+	l.standby.prints(t, "mrkmctl status", "app is degraded", "port 8080 of app", "is now open only at 127.0.0.1")
+	l.standby.prints(t, "mrkmctl why app --since 1h", "app is degraded", "is now open only at 127.0.0.1")
+
+	listen("8080")
+	l.standby.prints(t, client, "served")
+	l.standby.prints(t, "mrkmctl status", "app works")
+}

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"net/netip"
 	"time"
 )
 
@@ -44,12 +45,29 @@ var (
 		Title: "the check of {alias} on {host} cannot tell whether the service works", Reason: "{detail}",
 		Remedy: "After a minute, that counts as a failure. To test it there: mrkmctl check {alias}",
 	})
+	// LoopbackOnly degrades a service without a client check. It proves no outage: a rule of the kernel or a proxy can bring clients there.
+	LoopbackOnly = Define[LocalPort](Row{
+		Code: "loopback-only", Kind: KindService, Severity: Warning, NoticedLate: true, EndsLate: true,
+		Title:  "port {port} of {alias} on {host} is now open only at {address}",
+		Reason: "the check passes there, but clients on other machines are probably refused",
+		Remedy: "Let that server listen at its other addresses again: ss -tlpn shows it. No failover follows from this. " +
+			"If only this host needs that port now, restart the daemon to end this warning.",
+		TryMove: true,
+	})
 	RenewalUnused = Define[AliasDetail](Row{
 		Code: "renewal-unused", Kind: KindConfiguration, Severity: Warning, After: 45 * time.Second,
 		Title: "the check of {alias} on {host} cannot use the present files of its certificate", Reason: "{detail}",
 		Remedy: "Repair the certificate and its key. The check shows the earlier pair, but it fails when that expires, or after a restart of the daemon.",
 	})
 )
+
+// LocalPort is a port that a check tests, and the address of the loopback at which its server listens.
+type LocalPort struct {
+	Alias   string
+	Port    uint16
+	Address netip.Addr
+	Since   time.Time
+}
 
 // Virtual IPs and routes.
 var (

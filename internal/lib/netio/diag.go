@@ -21,7 +21,8 @@ const (
 	diagJump       = 1
 	diagLocalAddr  = 7
 	// diagStates has all states of a connection but TIME_WAIT, FIN_WAIT2 and CLOSE: there, the peer knows that it has ended.
-	diagStates = 1<<1 | 1<<2 | 1<<3 | 1<<4 | 1<<8 | 1<<9 | 1<<11
+	diagStates    = 1<<1 | 1<<2 | 1<<3 | 1<<4 | 1<<8 | 1<<9 | 1<<11
+	diagListening = 1 << 10
 )
 
 // ErrNoDestroy is returned by a kernel that cannot end the connections of other programs.
@@ -100,28 +101,62 @@ func localFilter(local []netip.Addr) (program []byte) {
 
 // listConnections returns a request for each connection of a user that the filter accepts. With sockDestroy as its type, it ends it.
 func listConnections(fd int, filter []byte, uid int) (found [][]byte, err error) {
+	err = eachSocket(fd, diagStates, filter, func(socket []byte) {
+		if uid == anyUser || int(binary.NativeEndian.Uint32(socket[diagUID:])) == uid {
+			r := binary.NativeEndian.AppendUint32([]byte{socket[0], unix.IPPROTO_TCP, 0, 0}, diagStates)
+			found = append(found, append(r, socket[4:4+sizeofDiagID]...))
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// Listening returns the addresses at which the programs of this machine accept TCP connections. Unlike for
+// /proc/net/tcp, the kernel does not walk through its table of connections, which takes milliseconds.
+func Listening() (all []netip.AddrPort, err error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
+	if err != nil {
+		return nil, os.NewSyscallError("socket", err)
+	}
+	defer unix.Close(fd)
+	err = eachSocket(fd, diagListening, nil, func(socket []byte) {
+		family, port, local := socket[0], binary.BigEndian.Uint16(socket[4:]), socket[8:]
+		address := netip.AddrFrom4([4]byte(local))
+		if family == unix.AF_INET6 {
+			address = netip.AddrFrom16([16]byte(local)).Unmap()
+		}
+		all = append(all, netip.AddrPortFrom(address, port))
+	})
+	return all, err
+}
+
+// eachSocket passes the inet_diag_msg of each TCP socket that has one of some states. A filter, if there is one, has to accept it.
+func eachSocket(fd int, states uint32, filter []byte, take func(socket []byte)) error {
 	request := make([]byte, 4+sizeofDiagID, 1<<10) // any family, ports and addresses
-	request = binary.NativeEndian.AppendUint32(request, diagStates)
+	request = binary.NativeEndian.AppendUint32(request, states)
 	request = binary.NativeEndian.AppendUint32(request, 0)
-	request = binary.NativeEndian.AppendUint16(request, uint16(4+len(filter)))
-	request = append(binary.NativeEndian.AppendUint16(request, diagBytecode), filter...)
+	if filter != nil {
+		request = binary.NativeEndian.AppendUint16(request, uint16(4+len(filter)))
+		request = append(binary.NativeEndian.AppendUint16(request, diagBytecode), filter...)
+	}
 	if err := unix.Sendto(fd, appendNetlinkMessage(nil, tcpDiagGetSock, unix.NLM_F_REQUEST|unix.NLM_F_DUMP, request), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
-		return nil, os.NewSyscallError("sendto", err)
+		return os.NewSyscallError("sendto", err)
 	}
 	for buffer := make([]byte, 1<<16); ; {
 		n, _, err := unix.Recvfrom(fd, buffer, 0)
 		if err != nil {
-			return nil, os.NewSyscallError("recvfrom", err)
+			return os.NewSyscallError("recvfrom", err)
 		}
 		for message := range netlinkMessages(buffer[:n]) {
 			switch kind, body := binary.NativeEndian.Uint16(message[4:]), message[unix.SizeofNlMsghdr:]; {
 			case kind == unix.NLMSG_DONE:
-				return found, nil
+				return nil
 			case kind == unix.NLMSG_ERROR:
-				return nil, fmt.Errorf("list connections: %w", errorOf(body))
-			case kind == tcpDiagGetSock && len(body) >= diagUID+4 && (uid == anyUser || int(binary.NativeEndian.Uint32(body[diagUID:])) == uid):
-				r := binary.NativeEndian.AppendUint32([]byte{body[0], unix.IPPROTO_TCP, 0, 0}, diagStates)
-				found = append(found, append(r, body[4:4+sizeofDiagID]...))
+				return fmt.Errorf("list connections: %w", errorOf(body))
+			case kind == tcpDiagGetSock && len(body) >= diagUID+4:
+				take(body)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -136,5 +137,26 @@ func TestEndConnectionsInUserNamespace(t *testing.T) {
 	}
 	if n, err := EndConnections([]netip.Addr{netip.MustParseAddr("127.0.77.1")}, time.Now().Add(time.Minute)); n != clients || err != nil {
 		t.Errorf("ended %d connections, %v", n, err)
+	}
+}
+
+func TestListening(t *testing.T) {
+	needs.IPv6(t)
+	for _, address := range []string{"127.0.0.1:0", "[::1]:0"} {
+		server, err := net.Listen("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Close()
+		client, err := net.Dial("tcp", server.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		all, err := Listening()
+		has := func(a net.Addr) bool { return slices.Contains(all, netip.MustParseAddrPort(a.String())) }
+		if err != nil || !has(server.Addr()) || has(client.LocalAddr()) {
+			t.Errorf("want the server %v without its client %v, got %v, %v", server.Addr(), client.LocalAddr(), all, err)
+		}
 	}
 }

@@ -121,6 +121,12 @@ func (c *Checks) add(cfg config.HealthCheck, resume failover.Health) {
 	c.Add(cfg.Name, h)
 }
 
+// IsHealthy reports whether the service of an alias works by its check.
+func (c *Checks) IsHealthy(name string) bool {
+	health, _, _ := c.Records.Service(name)
+	return health == failover.Healthy
+}
+
 // EndUnused ends the checks of names that have none any more.
 func (c *Checks) EndUnused() {
 	for name, h := range c.List() {

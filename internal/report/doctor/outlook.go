@@ -89,11 +89,14 @@ func (x *search) deafStandbys() {
 	}
 }
 
-// missingResolvers takes the readiness from standbys that lack the DNS server which the clients of
-// a service use.
+// missingResolvers takes the readiness from standbys whose DNS server is missing, or has no upstream
+// that works, if the clients of a service use it.
 func (x *search) missingResolvers() {
+	ofUpstreams := []problem.Code{problem.NoNames.Code, problem.UpstreamRejects.Code, problem.UpstreamLoop.Code, problem.UpstreamTLS.Code}
 	for _, f := range x.found {
-		if f.Code != problem.NoDNS.Code {
+		isMissing := f.Code == problem.NoDNS.Code
+		lacksUpstream := slices.Contains(ofUpstreams, f.Code) && f.Harm() != problem.Harmless
+		if !isMissing && !lacksUpstream {
 			continue
 		}
 		for _, s := range x.Services {
@@ -101,10 +104,28 @@ func (x *search) missingResolvers() {
 			if !publishes || !x.usesResolver(s) {
 				continue
 			}
-			f.Problem = f.As(problem.NoDNSAtVIP.Row)
+			if isMissing {
+				f.Problem = f.As(problem.NoDNSAtVIP.Row)
+			}
 			if c.Role == roster.Standby {
 				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
 			}
+		}
+	}
+}
+
+// localStandbys takes the readiness from standbys whose server listens only at the loopback.
+func (x *search) localStandbys() {
+	for _, f := range x.found {
+		if f.Code != problem.LoopbackOnly.Code {
+			continue
+		}
+		i := slices.IndexFunc(x.Services, func(s roster.Service) bool { return s.Name == f.Alias })
+		if i < 0 {
+			continue
+		}
+		if c, _ := x.Services[i].Candidate(f.Host); c.Role == roster.Standby {
+			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: f.Alias, keepsTurn: true})
 		}
 	}
 }
