@@ -343,6 +343,9 @@ func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool 
 		return isWatched && !showsLate
 	}
 	served := c.changed.Sub(s.tookOver[c.Subject])
+	if c.vacant { // no takeover marks the return of a name
+		served = min(served, c.changed.Sub(before.lastUp))
+	}
 	followsDoubt := before.state == availability.Degraded && c.changed.Sub(before.since) > time.Second
 	return !followsDoubt && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
 }

@@ -38,6 +38,25 @@ func (s *story) isDisputed(r Reason) bool {
 	return wereTwo && !isOneWay && !hasWitness
 }
 
+// untoldCuts returns when a host of a name has missed the only other one, which came back, and whose journal is missing now.
+// Either can have been cut off.
+func (s *story) untoldCuts(host netip.Addr) []*miss {
+	if !s.dutiless || len(s.nodes) != 2 {
+		return nil
+	}
+	return selected(s.misses, func(m *miss) bool { return m.by == host && !m.lasts() && s.runs[m.node] == nil })
+}
+
+// isInUntoldCut reports whether only such a time has an outage.
+func (s *story) isInUntoldCut(o *outage) bool {
+	for host := range s.runs {
+		if slices.ContainsFunc(s.untoldCuts(host), func(m *miss) bool { return m.widened(moment).has(o.from) && m.widened(moment).has(o.to) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // unheardTime returns for how long the host of a reason was not heard, as far as that is recorded.
 func (t *timeline) unheardTime(r Reason) span {
 	if m := t.silenceAt(path{r.Other, r.Node}, r.Time.Add(heardLately)); m != nil {

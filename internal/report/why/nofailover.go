@@ -46,9 +46,9 @@ func (s *story) awaitedRepair(o *outage) bool {
 	return o.next != nil && o.reasons[0].Code != Unserved && s.failedCheckOn(o.next.node, s.middle(o)) != nil
 }
 
-// outlastedAttempts reports whether an outage went on for long beside failed takeovers. Any other host could have tried meanwhile.
-func (s *story) outlastedAttempts(o *outage) bool {
-	return o.length(s.now) >= calm && slices.ContainsFunc(during(s.timeline.events[s.alias], o.span), (*Event).isFailure)
+// outlastedFailover reports whether an outage that asked for a failover has lasted longer than any. Each other host could have tried meanwhile.
+func (s *story) outlastedFailover(o *outage) bool {
+	return o.length(s.now) >= calm && o.reasons[0].Code != Unserved
 }
 
 // wasHeldDuring reports whether an order that has ended since has kept a host from ending an outage.

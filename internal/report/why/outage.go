@@ -117,7 +117,7 @@ func (s *story) outages() []*outage {
 		o.unseen = s.withUnwitnessed(o, s.unseenParts(o))
 		o.endIfServedAgain()
 		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], s.addsCause)...)
-		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o)
+		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o) || s.isInUntoldCut(o)
 	}
 	if o := last(all, (*outage).lasts); o != nil {
 		wasSure := !o.unsure
@@ -207,6 +207,7 @@ func (s *story) recordedEnd(o *outage) time.Time {
 func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	o := &outage{span: span{before.to, next.from}, reasons: before.reasonsUntil(earliest(next.from, s.now)), next: next.by}
 	o.unsure = before.by.unwatched && before.to.Equal(before.by.to) || next.by != nil && next.by.found && next.from.Equal(next.by.from)
+	o.unsure = o.unsure || s.dutiless && before.mayOverlap(next)
 	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next) || o.reasons[0].isSampled || before.resumesLate(next)
 	mayHaveEndedIt := func(t *tenure) bool {
 		return t.mayBeginEarlier && t.from.After(o.from) && t.from.Sub(o.to).Abs() < unnoticed
@@ -219,6 +220,12 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 		all = all[:n]
 	}
 	return append(all, o)
+}
+
+// mayOverlap reports whether a host that has crashed can have served until another one began: only its last sign of life dates that crash.
+func (by service) mayOverlap(next service) bool {
+	isBound := by.by.mayEndLater && by.to.Equal(by.by.to)
+	return isBound && next.by != nil && next.by.node != by.by.node && next.from.Sub(by.to) < journal.AliveEvery
 }
 
 // unprovenFor returns how long a service has to last to have ended the outage before it.

@@ -192,7 +192,7 @@ func (s *story) wasOverAt(p *trouble, at time.Time) bool {
 // can be 10 s older than the last heartbeat, and the service would count as up in between.
 func (s *story) extendHarmsToCrashes() {
 	for _, r := range s.serviceRecords() {
-		if run := r.event.run; run.crashed && r.isHarm() && r.endsWithDaemon() {
+		if run := r.event.run; run.crashed && (r.isHarm() || s.dutiless && r.isDown()) && r.endsWithDaemon() {
 			r.to = latest(r.to, s.crashTime(r.event.Node, run))
 		}
 	}

@@ -327,12 +327,20 @@ func (t *timeline) allCrashed(own *run) (hosts []netip.Addr, sign time.Time) {
 		r := last(runs, func(r *run) bool {
 			return r.crashed && r.signed && r.to.Sub(own.to).Abs() <= journal.AliveEvery+time.Second && r.down().touches(own.down())
 		})
-		if r == nil || len(t.runs) < 2 {
+		if r == nil || len(t.runs) < 2 || t.wasMetIn(host, r.down()) {
 			return nil, time.Time{}
 		}
 		hosts, sign = union(hosts, []netip.Addr{host}), latest(sign, r.to)
 	}
 	return hosts, sign
+}
+
+// wasMetIn reports whether another daemon has met a host in a span, and so before its next start. That daemon outlived its last sign of life.
+func (t *timeline) wasMetIn(host netip.Addr, down span) bool {
+	isMeeting := func(e *Event) bool {
+		return e.is(journal.Joined) && e.Entry.Peer == host && e.run.from.After(down.from)
+	}
+	return slices.ContainsFunc(during(t.events[""], span{down.from, down.to.Add(-moment)}), isMeeting)
 }
 
 // shown returns the events that people read, without those that repeat others.

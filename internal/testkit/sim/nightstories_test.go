@@ -258,3 +258,19 @@ func TestDrainBesideFailedTakeovers(t *testing.T) {
 		n.wantHistory("no failover to server-01 for", "it was drained")
 	})
 }
+
+// All hosts fail, and the one that recovers is lost later with the record of its wait. The third one still has its reason.
+func TestLongOutageNamesEachHost(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
+		crash := n.inject(serviceCrash, n.Hosts[1])
+		n.inject(serviceCrash, n.Hosts[2])
+		time.Sleep(5 * time.Second)
+		n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(20 * time.Second)
+		n.repair(crash)
+		time.Sleep(15 * time.Second)
+		n.inject(serviceFreeze, n.Hosts[0])
+		n.inject(daemonStop, n.Hosts[1])
+		n.wantHistory("no failover to server-03 for")
+	})
+}

@@ -1,0 +1,75 @@
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/report/journal"
+)
+
+// In these stories of a name, the journals have a gap. The history must not fill it with a guess.
+
+// awaitSignOfLife returns just after a host has written one.
+func (n *night) awaitSignOfLife(host int) {
+	started := n.Hosts[host].Journal()[0].Time
+	time.Sleep(journal.AliveEvery - time.Since(started)%journal.AliveEvery + time.Second/10)
+}
+
+// The hosts reboot in turn. The last sign of life of the second one is from before the return of the first one.
+func TestRebootsInTurnAreNoOutage(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.awaitSignOfLife(1)
+		time.Sleep(5 * time.Second)
+		n.repair(n.inject(powerLoss, n.Hosts[0]))
+		time.Sleep(3 * time.Second)
+		n.repair(n.inject(powerLoss, n.Hosts[1]))
+		n.watch(15 * time.Second)
+		n.wantHistory("!was down for", "!all hosts lost")
+	})
+}
+
+// One host is cut off, and the other one serves. Later, only the journal of the first one is left.
+func TestCutOffHostOfNameIsOnlyWitness(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		crash, cut := n.inject(serviceCrash, n.Hosts[0]), n.inject(switchFault, n.Hosts[0])
+		time.Sleep(30 * time.Second)
+		n.repair(crash)
+		time.Sleep(20 * time.Second)
+		n.repair(cut)
+		time.Sleep(15 * time.Second)
+		n.inject(powerLoss, n.Hosts[1])
+		n.wantHistory("perhaps an outage", "!was down for")
+	})
+}
+
+// A daemon restarts during an outage, and loses its power before it has recorded the error of its check.
+func TestRestartBeforeCrashServesNobody(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.deploy(serviceCrash)
+		time.Sleep(20 * time.Second)
+		n.repair(n.inject(daemonRestart, n.Hosts[1]))
+		time.Sleep(4 * time.Second)
+		off := n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(20 * time.Second)
+		for _, crash := range n.lasting()[:2] {
+			n.repair(crash)
+		}
+		n.repair(off)
+		n.watch(15 * time.Second)
+		n.wantHistory("1 outage")
+	})
+}
+
+// A drain ends just before the check of that host fails. The name has had an address for a moment, and no client was served.
+func TestUndrainOfBrokenHostEndsNoOutage(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		drain := n.inject(hostDrain, n.Hosts[1])
+		n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(20 * time.Second)
+		n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(time.Second / 2)
+		n.repair(drain)
+		n.watch(6 * time.Second)
+		n.wantHeadline(n.Hosts[2], "is DOWN for")
+	})
+}
