@@ -45,26 +45,52 @@ func (l *Loopback) Problems(cfg *config.Config) (all []problem.Problem) {
 	if err != nil { // nothing proves a fault
 		return nil
 	}
-	byPort := map[uint16][]netip.Addr{}
-	for _, at := range sockets {
-		byPort[at.Port()] = append(byPort[at.Port()], at.Addr())
-	}
-	isRemote := func(a netip.Addr) bool { return !a.IsLoopback() }
-	isLasting := func(a netip.Addr) bool { return isRemote(a) && !cfg.HasVIP(a) } // a socket can leave with its virtual IP
+	exposures := exposuresOf(sockets, cfg)
 	next := map[checkedPort]time.Time{}
 	for _, c := range checked {
-		addresses := byPort[c.port]
+		port := exposures[c.port]
 		since, wasOpen := l.narrowed[c]
-		isLocal := addresses != nil && !slices.ContainsFunc(addresses, isRemote)
 		switch {
-		case wasOpen && isLocal && l.IsHealthy(c.alias):
+		case wasOpen && port.isLocal() && l.IsHealthy(c.alias):
 			next[c] = cmp.Or(since, time.Now())
-			all = append(all, loopbackOnly(cfg, c, addresses[0], next[c]))
-		case wasOpen || slices.ContainsFunc(addresses, isLasting):
+			all = append(all, loopbackOnly(cfg, c, port.loopback, next[c]))
+		case wasOpen || port.isOpen:
 			next[c] = time.Time{}
 		}
 	}
 	l.narrowed = next
+	return all
+}
+
+// exposure is where the sockets of one port listen.
+type exposure struct {
+	loopback netip.Addr // zero: none listens there
+	atVIP    bool       // such a socket can leave with its virtual IP, so it does not count as open
+	isOpen   bool       // at a wildcard, or at an address of the host
+}
+
+func (e exposure) isLocal() bool { return e.loopback.IsValid() && !e.atVIP && !e.isOpen }
+
+func exposuresOf(sockets []netip.AddrPort, cfg *config.Config) map[uint16]exposure {
+	isVIP := map[netip.Addr]bool{}
+	for _, d := range cfg.Duties {
+		for _, v := range d.VIPs {
+			isVIP[v.Prefix.Addr()] = true
+		}
+	}
+	all := map[uint16]exposure{}
+	for _, at := range sockets {
+		e := all[at.Port()]
+		switch {
+		case at.Addr().IsLoopback():
+			e.loopback = cmp.Or(e.loopback, at.Addr())
+		case isVIP[at.Addr()]:
+			e.atVIP = true
+		default:
+			e.isOpen = true
+		}
+		all[at.Port()] = e
+	}
 	return all
 }
 

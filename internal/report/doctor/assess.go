@@ -125,7 +125,7 @@ func Assess(c Cluster) Assessment {
 	x.judgeSubjects()
 	x.deletedEverywhere()
 	x.missingResolvers()
-	x.localStandbys()
+	x.standbysAtLoopback()
 	x.standbysWithoutListener()
 	x.explain()
 	x.merge()

@@ -29,8 +29,8 @@ func (x *search) withHedges(s availability.Standing) availability.Standing {
 	r := x.records[s.Subject]
 	_, isRecorded := r.earliestLasting(s.State)
 	isTooNew := !isRecorded && x.Now.Sub(s.Since) < datedWithin // no host has compared it with the time before
-	isHearsay := !isRecorded && slices.ContainsFunc(r.witnessed, func(w availability.Witnessed) bool { return w.OrEarlier && w.From.Equal(s.Since) })
-	s.OrEarlier = s.OrEarlier || isTooNew || isHearsay || r.isRelapse || r.hadHarmUntil(s.Since) || x.isUnconfirmed(s, r)
+	isOnlyWitnessed := !isRecorded && slices.ContainsFunc(r.witnessed, func(w availability.Witnessed) bool { return w.OrEarlier && w.From.Equal(s.Since) })
+	s.OrEarlier = s.OrEarlier || isTooNew || isOnlyWitnessed || r.isRelapse || r.hadHarmUntil(s.Since) || x.isUnconfirmed(s, r)
 	if r.isRelapse {
 		s.Unnoticed = max(s.Unnoticed, shortPause)
 	}

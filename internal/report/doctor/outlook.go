@@ -114,8 +114,8 @@ func (x *search) missingResolvers() {
 	}
 }
 
-// localStandbys takes the readiness from standbys whose server listens only at the loopback.
-func (x *search) localStandbys() {
+// standbysAtLoopback takes the readiness from standbys whose server listens only at the loopback.
+func (x *search) standbysAtLoopback() {
 	for _, f := range x.found {
 		if f.Code != problem.LoopbackOnly.Code {
 			continue

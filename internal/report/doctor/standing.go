@@ -56,8 +56,8 @@ func (x *search) unansweredSinceLoss() map[netip.Addr]bool {
 	isJustLost := func(h Host) bool {
 		return h.Contact == roster.Silent || h.IsSilent() && x.Now.Sub(h.Since) < datedWithin
 	}
-	isOther := func(h Host) bool { return !h.Own && !h.IsGone() }
-	hasMissedAll := !slices.ContainsFunc(x.Hosts, func(h Host) bool { return isOther(h) && !(h.IsAlive() && h.Unanswered) })
+	hasNoNews := func(h Host) bool { return h.IsAlive() && h.Unanswered && h.Untold != nil } // a late reply is news
+	hasMissedAll := !slices.ContainsFunc(x.Hosts, func(h Host) bool { return !h.Own && !h.IsGone() && !hasNoNews(h) })
 	if !hasMissedAll && !slices.ContainsFunc(x.Hosts, isJustLost) {
 		return nil
 	}

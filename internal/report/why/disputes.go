@@ -7,16 +7,17 @@ import (
 	"time"
 
 	"murakumo/internal/core/roster"
+	"murakumo/internal/report/journal"
 )
 
 // This file finds the cuts of which no journal says on which side the clients were.
 
-// isOfPath reports whether a reason says only that Other did not hear Node, which has outlasted that silence.
-func (r Reason) isOfPath() bool { return r.Code == Unheard || r.Code == Silence && r.Other.IsValid() }
+// blamesPath reports whether a reason says only that Other did not hear Node, which has outlasted that silence.
+func (r Reason) blamesPath() bool { return r.Code == Unheard || r.Code == Silence && r.Other.IsValid() }
 
 // isDisputed reports whether a host that was replaced as unheard may have served all clients. With a lease, it has not.
 func (s *story) isDisputed(r Reason) bool {
-	if !r.isOfPath() || s.service.IsExclusive() {
+	if !r.blamesPath() || s.service.IsExclusive() {
 		return false
 	}
 	silent, soon := s.unheardTime(r), r.Time.Add(heardLately)
@@ -38,19 +39,31 @@ func (s *story) isDisputed(r Reason) bool {
 	return wereTwo && !isOneWay && !hasWitness
 }
 
-// untoldCuts returns when a host of a name has missed the only other one, which came back, and whose journal is missing now.
-// Either can have been cut off.
-func (s *story) untoldCuts(host netip.Addr) []*miss {
-	if !s.dutiless || len(s.nodes) != 2 {
-		return nil
+// undecidedCuts returns when a host has missed the only other one, which came back, and whose journal is missing now.
+// Either host can have been cut off.
+func (s *story) undecidedCuts(host netip.Addr) (all []*miss) {
+	for other := range s.nodes {
+		if len(s.nodes) == 2 && s.runs[other] == nil {
+			all = append(all, selected(s.paths[path{host, other}], s.mayBeCut)...)
+		}
 	}
-	return selected(s.misses, func(m *miss) bool { return m.by == host && !m.lasts() && s.runs[m.node] == nil })
+	return all
 }
 
-// isInUntoldCut reports whether only such a time has an outage.
-func (s *story) isInUntoldCut(o *outage) bool {
+// mayBeCut reports whether a silence has ended with the return of its host, and no record says that it has a new daemon.
+func (t *timeline) mayBeCut(m *miss) bool {
+	isReturn := func(e *Event) bool {
+		return e.Node == m.by && e.is(journal.Joined) && e.Entry.Peer == m.node && e.run.from.Before(m.from)
+	}
+	hasReturned := m.isShort || slices.ContainsFunc(during(t.events[""], span{m.to, m.to}), isReturn)
+	return hasReturned && !slices.ContainsFunc(t.changeovers[m.node], m.isMostlyIn)
+}
+
+// isInUndecidedCut reports whether the outage of a name lies within such a time.
+func (s *story) isInUndecidedCut(o *outage) bool {
+	hasOutage := func(m *miss) bool { return m.widened(moment).has(o.from) && m.widened(moment).has(o.to) }
 	for host := range s.runs {
-		if slices.ContainsFunc(s.untoldCuts(host), func(m *miss) bool { return m.widened(moment).has(o.from) && m.widened(moment).has(o.to) }) {
+		if s.dutiless && slices.ContainsFunc(s.undecidedCuts(host), hasOutage) {
 			return true
 		}
 	}
@@ -68,7 +81,7 @@ func (t *timeline) unheardTime(r Reason) span {
 // disputedParts returns when the host of a disputed reason served in a span, by its own records.
 func (s *story) disputedParts(r Reason, when span) (all []*lapse) {
 	for _, t := range selected(s.tenures, func(t *tenure) bool { return t.node == r.Node }) {
-		own := selected(t.lapses, func(l *lapse) bool { return !l.why.isOfPath() })
+		own := selected(t.lapses, func(l *lapse) bool { return !l.why.blamesPath() })
 		for _, served := range t.services(own) {
 			if part := served.within(when); part.to.After(part.from) {
 				all = append(all, &lapse{part, r})

@@ -197,7 +197,7 @@ func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 			in.Again = append(in.Again, "Clients that still reached the silent host were served until its lease ended, some seconds later")
 		}
 	}
-	if in.isStranded = s.isStranded(o, delays); in.isStranded || s.awaitedRepair(o) || s.outlastedFailover(o) {
+	if in.isStranded = s.isStranded(o, delays); in.isStranded || s.awaitedRepair(o) || s.mayHaveAwaitedHost(o) {
 		s.addHindrances(in, o)
 	}
 	s.addTroubles(in, o, troubles)

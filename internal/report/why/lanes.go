@@ -179,7 +179,7 @@ func (s *story) unwatched(t *tenure) (all []*lapse) {
 			all = append(all, &lapse{span: r.span})
 		}
 	}
-	for _, cut := range slices.Concat(s.cuts(t.node, t.span), s.disputedSilences(t), s.isolations(t.node, t.span), s.untoldCuts(t.node)) { // its host does not notice that
+	for _, cut := range slices.Concat(s.cuts(t.node, t.span), s.disputedSilences(t), s.isolations(t.node, t.span), s.undecidedCuts(t.node)) { // its host does not notice that
 		if !t.explains(cut) {
 			all = append(all, &lapse{span: cut.span})
 		}

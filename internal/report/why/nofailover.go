@@ -46,9 +46,15 @@ func (s *story) awaitedRepair(o *outage) bool {
 	return o.next != nil && o.reasons[0].Code != Unserved && s.failedCheckOn(o.next.node, s.middle(o)) != nil
 }
 
-// outlastedFailover reports whether an outage that asked for a failover has lasted longer than any. Each other host could have tried meanwhile.
-func (s *story) outlastedFailover(o *outage) bool {
-	return o.length(s.now) >= calm && o.reasons[0].Code != Unserved
+// mayHaveAwaitedHost reports whether a long outage can have waited for a host that is able to serve, although no journal
+// has that wait: takeovers have failed, or the journal of the next host is missing.
+func (s *story) mayHaveAwaitedHost(o *outage) bool {
+	first := o.reasons[0]
+	if o.length(s.now) < calm || first.Code == Unserved {
+		return false
+	}
+	lacksWait := o.next != nil && o.next.seen && words[first.Code].fault
+	return lacksWait || slices.ContainsFunc(during(s.timeline.events[s.alias], o.span), (*Event).isFailure)
 }
 
 // wasHeldDuring reports whether an order that has ended since has kept a host from ending an outage.
@@ -200,15 +206,20 @@ func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) (_ Code, sin
 	return "", since
 }
 
-// isHeardByAny reports whether a daemon that had met a host did not miss it at a time. Then those that did were cut off from it.
+// isHeardByAny reports whether a daemon that had met a host did not miss it at a time. Then that host was not away.
 func (s *story) isHeardByAny(host netip.Addr, at time.Time) bool {
 	noticing := span{at, at.Add(estimateLags)}
-	for witness := range s.runs {
-		met := s.lastOn(witness, at, func(e *Event) bool { return e.Entry.Peer == host && e.is(journal.Joined, journal.Lost, journal.Left) })
-		if met == nil || !met.is(journal.Joined) || !met.run.has(noticing.to) || noticing.to.After(s.now) {
-			continue
+	news := map[netip.Addr]*Event{} // the latest one of each witness
+	for _, e := range during(s.events, span{to: at}) {
+		if e.Entry.Peer == host && e.is(journal.Joined, journal.Lost, journal.Left) {
+			news[e.Node] = e
 		}
-		if !slices.ContainsFunc(s.missesOf(host, noticing), func(m *miss) bool { return m.by == witness }) {
+	}
+	for _, m := range s.missesOf(host, noticing) {
+		delete(news, m.by)
+	}
+	for _, e := range news {
+		if e.is(journal.Joined) && e.run.has(noticing.to) && noticing.to.Before(s.now) {
 			return true
 		}
 	}

@@ -117,7 +117,7 @@ func (s *story) outages() []*outage {
 		o.unseen = s.withUnwitnessed(o, s.unseenParts(o))
 		o.endIfServedAgain()
 		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], s.addsCause)...)
-		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o) || s.isInUntoldCut(o)
+		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o) || s.isInUndecidedCut(o)
 	}
 	if o := last(all, (*outage).lasts); o != nil {
 		wasSure := !o.unsure

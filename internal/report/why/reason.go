@@ -220,7 +220,7 @@ func (t *timeline) short(r Reason) string {
 		return t.fill("{node} reported that it could not serve; why is not known without its journal", r, "")
 	case r.Code == Unknown && r.Node.IsValid() && !t.hasJournal(r.Node, t.now):
 		return w.text + " without the journal of " + t.name(r.Node)
-	case r.Code == Silence && r.isOfPath():
+	case r.Code == Silence && r.blamesPath():
 		return t.fill("{other} did not hear {node}", r, "")
 	case r.Code == Moved && !r.Other.IsValid():
 		return t.fill("{user} moved it away from {node}", r, "")

@@ -33,10 +33,13 @@ func (s *story) withdrawals(node netip.Addr) (all []*lapse) {
 
 // drains returns the times in which a drain had taken a host out of a name. Without an active host, no release records that.
 func (s *story) drains(node netip.Addr) (all []*lapse) {
-	open := map[string]*lapse{} // by the alias of the command: the drain of the whole host has its own end
+	open := map[string]*lapse{} // by the alias of the command: a host can be drained as a whole, and for one name
 	for _, e := range selected(s.events, func(e *Event) bool { return e.Node == node && e.isCommand(cause.DrainOrder) }) {
-		if before := open[e.Entry.Alias]; before != nil {
-			before.to = earliest(before.to, e.Time)
+		endsAll := e.Entry.Alias == "" && e.Entry.CommandKind() != cause.DrainOrder
+		for alias, before := range open {
+			if endsAll || alias == e.Entry.Alias {
+				before.to = earliest(before.to, e.Time)
+			}
 		}
 		if !slices.Contains(e.Entry.Names, s.alias) {
 			continue

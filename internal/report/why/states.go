@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/journal"
@@ -373,6 +374,8 @@ func (s *story) reasonOf(r *record) Reason {
 	} else if errs := selected(during(s.events, span{r.from.Add(-lookDelay), r.to}), hasNeverPassed); len(errs) > 0 {
 		why.Code, why.Detail = CheckFailed, errs[0].Entry.Error
 		why.errors = s.errorsDuring(errs[0], r.span)
+	} else if drain, _ := s.commandOn(why.Node, r.from, cause.DrainOrder); s.dutiless && drain != nil && !drain.run.hasStates {
+		why.Code, why.User, why.Detail = Drained, drain.Entry.User, drain.Entry.Note // an earlier release has not listed its names
 	}
 	return why
 }

@@ -192,11 +192,12 @@ func (s *story) silence(t, before *tenure) Reason {
 // wasOutlasted reports whether the daemon that a host has replaced for its silence was heard again. Then the fault can be at either end.
 func (s *story) wasOutlasted(t *tenure) bool {
 	silent := t.took.Entry.Cause.Node
-	if t.end.Code == Yielded && t.end.Other == silent {
-		return true
-	}
 	m := s.silenceAt(path{t.node, silent}, t.took.Time)
-	return m != nil && m.isShort && !slices.ContainsFunc(s.changeovers[silent], func(c span) bool { return c.has(t.took.Time) })
+	if m == nil || !s.mayBeCut(m) {
+		return false
+	}
+	yieldedAtReturn := t.end.Code == Yielded && t.end.Other == silent && t.to.Sub(m.to).Abs() < calm
+	return m.isShort || yieldedAtReturn
 }
 
 // stoodStill reports whether a standstill explains a silence. A daemon dates one from the first timer that it has missed.

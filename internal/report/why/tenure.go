@@ -245,7 +245,7 @@ func (s *story) mayBeLonger(o *outage) bool {
 	if slices.ContainsFunc(during(s.timeline.events[s.alias], span{o.to, o.to}.widened(moment)), (*Event).dropsCheck) {
 		return true
 	}
-	return s.endsByAssumption(o) || s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+	return s.endsWithoutRecovery(o) || s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return s.isUnwatchedBeside(t, o) || s.followsUnrecorded(o, t) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
 }
@@ -256,9 +256,9 @@ func (s *story) followsUnrecorded(o *outage, t *tenure) bool {
 	return t.seen && (s.dutiless || !o.isCausedBy(t.node)) && o.from.Sub(t.to).Abs() < moment
 }
 
-// endsByAssumption reports whether an outage of a name ends only because its witness has stopped or was cut off.
+// endsWithoutRecovery reports whether an outage of a name ends only because its witness has stopped or was cut off.
 // A host without a journal is assumed to serve from then on, and no record confirms that.
-func (s *story) endsByAssumption(o *outage) bool {
+func (s *story) endsWithoutRecovery(o *outage) bool {
 	isRecovery := func(r *record) bool {
 		return (r.state == availability.Up || r.state == availability.Degraded) && r.from.Sub(o.to).Abs() < moment
 	}

@@ -335,7 +335,7 @@ func (t *timeline) allCrashed(own *run) (hosts []netip.Addr, sign time.Time) {
 	return hosts, sign
 }
 
-// wasMetIn reports whether another daemon has met a host in a span, and so before its next start. That daemon outlived its last sign of life.
+// wasMetIn reports whether a host that seems to be down in a span was still running: a daemon that started in that span has met it.
 func (t *timeline) wasMetIn(host netip.Addr, down span) bool {
 	isMeeting := func(e *Event) bool {
 		return e.is(journal.Joined) && e.Entry.Peer == host && e.run.from.After(down.from)

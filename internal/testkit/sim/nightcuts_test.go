@@ -285,3 +285,37 @@ func TestBystanderMeetsReturningHostLate(t *testing.T) {
 		})
 	}
 }
+
+// A host reboots, and wins the service back at a cut much later. That says nothing about the first outage.
+func TestLaterCutChangesNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pair, true, 1)
+		defer n.Stop()
+		off := n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(30 * time.Second)
+		n.repair(off)
+		time.Sleep(11 * time.Minute)
+		cut := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(8 * time.Second)
+		n.repair(cut)
+		time.Sleep(time.Minute)
+		n.inject(daemonStop, n.Hosts[0])
+		time.Sleep(5 * time.Second)
+		n.wantHistory("was down for 3", "server-01 was silent", "!did not hear")
+	})
+}
+
+// The frozen active host of a pair is cut off for some seconds. Without the journal of its standby, that time is not up.
+func TestShortCutWithoutWitness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pair, true, 1)
+		defer n.Stop()
+		n.inject(serviceFreeze, n.Hosts[0])
+		cut := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(6 * time.Second)
+		n.repair(cut)
+		time.Sleep(20 * time.Second)
+		n.inject(daemonStop, n.Hosts[1])
+		n.wantHistory("in which the state is unknown")
+	})
+}

@@ -140,7 +140,7 @@ func (n *night) judgeStatus() {
 		n.wrong("no client is served, and all hosts can tell")
 	case cannotTest && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
 	case n.wasCutOff(h, now.Add(-inexact), now) && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested):
-	case state == availability.Degraded && slices.ContainsFunc(v.Causes, keepsDying) && n.count(unitCrash) > 1: // see docs/units.md
+	case state == availability.Degraded && slices.ContainsFunc(v.Causes, n.isCrashLoop): // see docs/units.md
 	case n.hasJustReturned() && state == availability.Degraded && slices.ContainsFunc(v.Causes, awaitsTest):
 	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
 		n.wrong("all clients are served")
@@ -169,16 +169,13 @@ func (n *night) judgeStatus() {
 
 func isUntested(f doctor.Finding) bool { return f.Code == problem.Untested.Code }
 
-func keepsDying(f doctor.Finding) bool { return f.Code == problem.UnitKeepsDying.Code }
+// loopShows is how long a crash loop can be degraded after its last death: a short life, and half of it again.
+const loopShows = 45 * time.Second
 
-// count returns how often a trouble has happened.
-func (n *night) count(trouble trouble) (times int) {
-	for _, f := range n.faults {
-		if f.trouble == trouble {
-			times++
-		}
-	}
-	return times
+// isCrashLoop reports whether a finding is that of a unit which has crashed twice on its host, the last time lately.
+func (n *night) isCrashLoop(f doctor.Finding) bool {
+	crashes := slices.DeleteFunc(slices.Clone(n.faults), func(c *nightFault) bool { return c.trouble != unitCrash || nameOf(c.host) != f.Host })
+	return f.Code == problem.UnitKeepsDying.Code && len(crashes) > 1 && time.Since(crashes[len(crashes)-1].to) < loopShows+faultShows
 }
 
 func awaitsTest(f doctor.Finding) bool { return f.Code == problem.StillUnreached.Code }
@@ -224,6 +221,11 @@ func (n *night) wasCutOff(h *sim.Host, from, to time.Time) bool {
 	})
 }
 
+// isSoleWitnessOfCut reports whether a history has only the journal of the asked host, which was cut off between two times.
+func (n *night) isSoleWitnessOfCut(asked *sim.Host, past why.History, from, to time.Time) bool {
+	return len(past.Missing) == len(n.Hosts)-1 && n.wasCutOff(asked, from, to)
+}
+
 func (n *night) judgeIncident(in why.Incident, past why.History, asked *sim.Host) {
 	end := cmp.Or(in.End, past.Until)
 	for i, r := range in.Reasons {
@@ -239,7 +241,7 @@ func (n *night) judgeIncident(in why.Incident, past why.History, asked *sim.Host
 		if r.Code == why.Crashed && in.Out == 0 { // only its last sign of life dates it
 			until = until.Add(journal.AliveEvery)
 		}
-		missedIt := (r.Code == why.StandbySilent || r.Code == why.Silence && in.Out == 0) && n.wasCutOff(asked, in.Begin, end)
+		missedIt := (r.Code == why.StandbySilent || r.Code == why.Silence && in.Out == 0) && n.isSoleWitnessOfCut(asked, past, in.Begin, end)
 		if !missedIt && n.isInvented(in.Causes[i], host, in.Begin.Add(-slack), until) {
 			n.wrong("%s, and this cause is invented: %s", in.Title, in.Causes[i])
 		}

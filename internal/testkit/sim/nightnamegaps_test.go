@@ -4,7 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
+	"murakumo/internal/testkit/sim"
 )
 
 // In these stories of a name, the journals have a gap. The history must not fill it with a guess.
@@ -71,5 +73,46 @@ func TestUndrainOfBrokenHostEndsNoOutage(t *testing.T) {
 		n.repair(drain)
 		n.watch(6 * time.Second)
 		n.wantHeadline(n.Hosts[2], "is DOWN for")
+	})
+}
+
+// undrain without a name also ends the drain of one name. That host is a spare again.
+func TestUndrainEndsDrainOfName(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.order(n.Hosts[1], control.Order{Action: "drain", Alias: sim.Service})
+		time.Sleep(20 * time.Second)
+		n.order(n.Hosts[1], control.Order{Action: "undrain"})
+		time.Sleep(20 * time.Second)
+		n.inject(serviceCrash, n.Hosts[0])
+		n.watch(30 * time.Second)
+		n.wantHistory("!was down", "!is down")
+	})
+}
+
+// The other host is off for good. A restart of the only daemon casts no doubt on the outage that it has seen.
+func TestRestartKeepsOutageBesideDeadHost(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(time.Minute)
+		crash := n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(40 * time.Second)
+		n.repair(crash)
+		time.Sleep(time.Minute)
+		n.repair(n.inject(daemonRestart, n.Hosts[0]))
+		time.Sleep(20 * time.Second)
+		n.wantHistory("was down for up to 4")
+	})
+}
+
+// Each reply comes too late for the look that has asked for it. That is no isolation.
+func TestOutageOnSlowNetwork(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		n.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
+		n.deploy(serviceCrash)
+		standingOn(n.t, n.Hosts[2]) // from now on, it asks with more patience
+		for range 4 {
+			time.Sleep(15 * time.Second)
+			n.wantHeadline(n.Hosts[2], "is DOWN")
+		}
 	})
 }
