@@ -65,7 +65,7 @@ hook inactive ok failover`; got != want {
 		if got, want := happened(h, begin), fmt.Sprintf(`commanded added or changed this service: backup, TTL 30, weight 7
 reloaded
 lost %s
-stopped it released its services
+stopped released it released its services
 started`, other.Addr); got != want {
 			t.Errorf("the rest:\n%s\nwant:\n%s", got, want)
 		}

@@ -285,6 +285,23 @@ func (s *story) departures(o *outage) (all []Reason) {
 	return all
 }
 
+// faultsOfWinner returns why a host served nobody after its rival had left the service to it, as at the end of a split.
+func (s *story) faultsOfWinner(o *outage) (all []Reason) {
+	for _, t := range s.tenures {
+		if first := o.reasons[0]; first.Code != Yielded || t.node != first.Other || !t.has(o.from) {
+			continue
+		}
+		for _, l := range t.lapses {
+			if both := l.within(o.span); both.length(s.now) >= heardLately {
+				why := l.why
+				why.Time, why.until = both.from, both.to
+				all = append(all, why)
+			}
+		}
+	}
+	return all
+}
+
 // failuresAfterRestarts returns the checks that kept a host from serving again, after the end of its daemon had begun an outage.
 func (s *story) failuresAfterRestarts(o *outage) (all []Reason) {
 	for _, c := range s.service.Candidates {

@@ -319,3 +319,23 @@ func TestShortCutWithoutWitness(t *testing.T) {
 		n.wantHistory("in which the state is unknown")
 	})
 }
+
+// The broken host gets the service back at the end of a split. Its fault is the reason of that outage.
+func TestBrokenHostWinsAfterSplit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, true, 1)
+		defer n.Stop()
+		fault := n.inject(badRelease, n.Hosts[0])
+		time.Sleep(20 * time.Second)
+		split := n.inject(uplinkLoss, n.Hosts[0])
+		time.Sleep(16 * time.Second)
+		n.repair(split)
+		time.Sleep(20 * time.Second)
+		n.repair(fault)
+		time.Sleep(20 * time.Second)
+		n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(10 * time.Second)
+		_, afterSplit, _ := strings.Cut(n.judgeHistory().Text(), "left the service to server-01")
+		wantWords(t, afterSplit, "the client-check of mysql-server fails at server-01")
+	})
+}
