@@ -44,10 +44,15 @@ func (s *story) drains(node netip.Addr) (all []*lapse) {
 		if !slices.Contains(e.Entry.Names, s.alias) {
 			continue
 		}
-		l := &lapse{span{e.Time, e.expiry()}, Reason{Code: Drained, Node: node, User: e.Entry.User, Detail: e.Entry.Note}}
+		l := &lapse{span{e.Time, e.expiry()}, e.asDrain()}
 		open[e.Entry.Alias], all = l, append(all, l)
 	}
 	return all
+}
+
+// asDrain returns the command of an event as a reason.
+func (e *Event) asDrain() Reason {
+	return Reason{Code: Drained, Node: e.Node, User: e.Entry.User, Detail: e.Entry.Note}
 }
 
 // exclusions returns the times in which a host knew that it was not in the cluster, and others had given it up. Its

@@ -309,6 +309,9 @@ func (s *story) addHarms() {
 		if l.why.Code == Unknown && !s.dutiless { // an active host of an earlier release that meets others seems unhealthy, and serves
 			continue
 		}
+		if drain := s.earlierDrain(r); drain != nil && l.why.Code == Unknown {
+			l.from, l.why = drain.Time, drain.asDrain()
+		}
 		r.told = true
 		if r.endsWithDaemon() {
 			l.to = r.event.run.back
@@ -343,6 +346,14 @@ func (s *story) addIdleHosts() {
 	}
 }
 
+// earlierDrain returns the drain of a name that was in force at a record, if an earlier release has written it. That one lists no names.
+func (s *story) earlierDrain(r *record) *Event {
+	if drain, _ := s.commandOn(r.event.Node, r.from, cause.DrainOrder); s.dutiless && drain != nil && !drain.run.hasStates {
+		return drain
+	}
+	return nil
+}
+
 // hasLinkLapse reports whether the host of a record has noted that a virtual IP was cut off then.
 func (s *story) hasLinkLapse(r *record) bool {
 	isLink := func(l *lapse) bool { return l.why.Code == LinkDown && l.touches(r.span) }
@@ -374,8 +385,6 @@ func (s *story) reasonOf(r *record) Reason {
 	} else if errs := selected(during(s.events, span{r.from.Add(-lookDelay), r.to}), hasNeverPassed); len(errs) > 0 {
 		why.Code, why.Detail = CheckFailed, errs[0].Entry.Error
 		why.errors = s.errorsDuring(errs[0], r.span)
-	} else if drain, _ := s.commandOn(why.Node, r.from, cause.DrainOrder); s.dutiless && drain != nil && !drain.run.hasStates {
-		why.Code, why.User, why.Detail = Drained, drain.Entry.User, drain.Entry.Note // an earlier release has not listed its names
 	}
 	return why
 }

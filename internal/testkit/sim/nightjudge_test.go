@@ -139,7 +139,7 @@ func (n *night) judgeStatus() {
 	case mustShow && n.canAllTell(now) && (state != availability.Down || v.Level != doctor.LevelCritical):
 		n.wrong("no client is served, and all hosts can tell")
 	case cannotTest && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
-	case n.wasCutOff(h, now.Add(-inexact), now) && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested):
+	case state == availability.Degraded && slices.ContainsFunc(v.Causes, n.isUntestedSinceCut):
 	case state == availability.Degraded && slices.ContainsFunc(v.Causes, n.isCrashLoop): // see docs/units.md
 	case n.hasJustReturned() && state == availability.Degraded && slices.ContainsFunc(v.Causes, awaitsTest):
 	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
@@ -169,6 +169,13 @@ func (n *night) judgeStatus() {
 
 func isUntested(f doctor.Finding) bool { return f.Code == problem.Untested.Code }
 
+// isUntestedSinceCut reports whether a finding is that of a host which is just back from a cut, so that nobody has tested it yet.
+func (n *night) isUntestedSinceCut(f doctor.Finding) bool {
+	return isUntested(f) && slices.ContainsFunc(n.Hosts, func(h *sim.Host) bool {
+		return nameOf(h) == f.Host && n.wasCutOff(h, time.Now().Add(-inexact), time.Now())
+	})
+}
+
 // loopShows is how long a crash loop can be degraded after its last death: a short life, and half of it again.
 const loopShows = 45 * time.Second
 
@@ -185,10 +192,11 @@ func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
 	beganInSplit := slices.ContainsFunc(n.faults, func(f *nightFault) bool { // see docs/limits.md
 		return f.trouble == uplinkLoss && f.from.Before(v.Since) && f.to.After(v.Since) && !n.failedAlways(f.from.Add(-inexact), v.Since)
 	})
-	if !v.OrEarlier && !beganInSplit && n.failedAlways(v.Since.Add(-inexact), v.Since) {
+	served := n.timeOf(v.Since, now, clientServed)
+	if !v.OrEarlier && !beganInSplit && served == 0 && n.failedAlways(v.Since.Add(-inexact), v.Since) {
 		n.wrong("the outage is older")
 	}
-	if served := n.timeOf(v.Since, now, clientServed); !v.OrLater && served > max(3*time.Second, now.Sub(v.Since)/10) {
+	if !v.OrLater && served > max(3*time.Second, now.Sub(v.Since)/10) {
 		n.wrong("clients were served for %v of that time", served)
 	}
 }

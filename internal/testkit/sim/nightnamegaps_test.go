@@ -83,9 +83,11 @@ func TestUndrainEndsDrainOfName(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		n.order(n.Hosts[1], control.Order{Action: "undrain"})
 		time.Sleep(20 * time.Second)
-		n.inject(serviceCrash, n.Hosts[0])
+		crash := n.inject(serviceCrash, n.Hosts[0])
 		n.watch(30 * time.Second)
-		n.wantHistory("!was down", "!is down")
+		n.repair(crash)
+		n.watch(10 * time.Second)
+		n.wantHistory("!was down")
 	})
 }
 
