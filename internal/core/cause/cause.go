@@ -56,7 +56,7 @@ var (
 	Occupied    = define("occupied", "{detail}")
 	Late        = define("late", "taking over has not succeeded in time, {can}")
 	Failing     = define("failing", "taking over fails here, {node} can do so")
-	Dying       = define("dying", "the service dies again and again here, {can}")
+	Dying       = define("dying", "restarting the service does not help here, {can}")
 	Unhealthy   = define("unhealthy", "unhealthy, {can}")
 	Unreachable = define("unreachable", "{detail}, {can}")
 	Superseded  = define("superseded", "{detail}") // and another host asks for the virtual IPs

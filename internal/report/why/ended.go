@@ -55,8 +55,8 @@ func (t *timeline) sequel(p *trouble, raised []*trouble) string {
 		return "At " + at + " it became worse: " + worse.text
 	}
 	if next := last(following, p.turnsInto); next != nil {
-		if t.staysHarmed(p) {
-			return "From " + at + " on, clients had this problem instead: " + next.text
+		if t.staysHarmed(p) { // the fault can have gone on under another name, so the next problem need not be what clients met
+			return "It was no longer reported from " + at + " on, but clients were still affected. This was reported at that time: " + next.text
 		}
 		return "It ended at " + at + ", and another problem began: " + next.text
 	}

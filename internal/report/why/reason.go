@@ -153,7 +153,7 @@ var words = map[Code]struct {
 	Yielded:        {"{node} left the service to {other}, which had taken it, too", "", false},
 	LeaseLost:      {"{node} could not renew its lease", "It can recur when the active host has no quorum. To see the voters: mrkmctl arbiter", true},
 	Excluded:       {"{node} was not allowed to serve", "", false},
-	Dying:          {"the service on {node} died again and again", "It can recur until you know why. The log of the service on {node} may say it", true},
+	Dying:          {"restarting the service on {node} did not help", "It can recur until you know why. The log of the service on {node} may say it", true},
 	HookFailed:     {"on-activate failed on {node}", repairHook, true},
 	TakeoverFailed: {"taking over failed on {node}", repairHook, true},
 	ServerCrashed:  {"{product} crashed on {node}", "Not resolved: {product} still does not work on {node}. Its log has more", true},
