@@ -30,6 +30,9 @@ import (
 // ErrUnknown is in the error of a probe that cannot tell whether the service works.
 var ErrUnknown = expr.ErrUnknown
 
+// ErrTakenOut is in the error of a probe that has found its service working, and a file that takes the host out.
+var ErrTakenOut = expr.ErrTakenOut
+
 // cannotTell marks a fault of this host that keeps a check from asking the service.
 func cannotTell(err error) error { return rewordedError{err.Error(), ErrUnknown} }
 

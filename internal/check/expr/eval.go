@@ -5,11 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
 // ErrUnknown is in the error of a check that cannot tell whether the service works. A server that is full, for example, lives.
 var ErrUnknown = errors.New("nobody knows whether the service works")
+
+// ErrTakenOut is in the error of a script whose last line is `not file_check`, if that is the only false one of several.
+// The service works then, and a file takes its host out.
+var ErrTakenOut = errors.New("a file takes the host out")
+
+// takenOutError adds [ErrTakenOut] to an error, and keeps its text.
+type takenOutError struct{ error }
+
+func (e takenOutError) Unwrap() []error { return []error{e.error, ErrTakenOut} }
 
 // Eval evaluates the script from left to right and from line to line. It calls run for
 // each check whose result matters. run returns nil for success.
@@ -25,17 +35,34 @@ func (s *Script) Eval(ctx context.Context, run func(ctx context.Context, c Call)
 	}
 	e := &evaluation{ctx: ctx, run: run}
 	var unknown error
-	for _, n := range s.lines {
+	for i, n := range s.lines {
 		failure, timeout := n.eval(e)
 		if timeout != nil {
 			return timeout
 		}
 		if failure != nil && !errors.Is(failure, ErrUnknown) {
+			if i == len(s.lines)-1 && unknown == nil && s.endsWithMarker() {
+				return takenOutError{failure}
+			}
 			return failure
 		}
 		unknown = cmp.Or(unknown, failure)
 	}
 	return unknown
+}
+
+// endsWithMarker reports whether the last line is `not file_check`, and an earlier one tests something else.
+func (s *Script) endsWithMarker() bool {
+	return isMarker(s.lines[len(s.lines)-1]) && slices.ContainsFunc(s.lines, func(n node) bool { return !isMarker(n) })
+}
+
+func isMarker(n node) bool {
+	not, isNegation := n.(*negation)
+	if !isNegation {
+		return false
+	}
+	c, isCall := not.of.(Call)
+	return isCall && c.Name == "file_check"
 }
 
 // evaluation is one run of a script. Each node returns two errors: failure is the reason why it is

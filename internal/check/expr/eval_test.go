@@ -97,6 +97,29 @@ func TestEvalErrors(t *testing.T) {
 	}
 }
 
+// Only a marker on the last line, after lines that have found the service working, takes a host out.
+func TestEvalTakenOut(t *testing.T) {
+	run := func(_ context.Context, c Call) error { // each file exists; port 1 works, 2 does not, 3 is full
+		if c.Name == "file_check" {
+			return nil
+		}
+		return []error{nil, errDown, ErrUnknown}[c.Int("port")-1]
+	}
+	for src, want := range map[string]bool{
+		"tcp_check 1\nnot file_check '/a'":                      true,
+		"not file_check '/a'":                                   false,
+		"not file_check '/a'\ntcp_check 1":                      false,
+		"tcp_check 2\nnot file_check '/a'":                      false,
+		"tcp_check 3\nnot file_check '/a'":                      false,
+		"tcp_check 1\nnot tcp_check 1":                          false,
+		"tcp_check 1\nnot file_check '/a'\nnot file_check '/b'": false,
+	} {
+		if err := mustParse(t, src).Eval(t.Context(), run); err == nil || errors.Is(err, ErrTakenOut) != want {
+			t.Errorf("%q: %v, want taken out: %t", src, err, want)
+		}
+	}
+}
+
 func TestEvalHidesSecrets(t *testing.T) {
 	for _, src := range []string{"mysql_check 'root', 'hunter2'", "not mysql_check 'root', 'hunter2'"} {
 		for _, result := range []error{nil, errDown} {

@@ -39,7 +39,8 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		closedBefore, before := h.failed.Swap(failed).closedPort(), h.last.Swap(&result)
 		passedBefore := before != nil && before.Succeeded()
 		// An application that reports a failure has worked until now.
-		if result.Succeeded() || reported && passedBefore {
+		// So has a service that a file takes out, until its host is unhealthy.
+		if result.Succeeded() || reported && passedBefore || errors.Is(err, check.ErrTakenOut) && !c.isUnhealthy(cfg.Name) {
 			h.good.Store(&begin)
 		}
 		if result.Succeeded() != passedBefore || failed.closedPort() != closedBefore {
@@ -50,6 +51,11 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		}
 		return err
 	}
+}
+
+func (c *Checks) isUnhealthy(name string) bool {
+	health, _, _ := c.Records.Service(name)
+	return health == failover.Unhealthy
 }
 
 // takeReports makes reports go to push, or nowhere if it is nil.
