@@ -52,6 +52,8 @@ type ClientCheck struct {
 	// HasFailedHere reports that the tests of all testers, or of the only one, have failed at this host, and none has succeeded since.
 	// Unlike Before, that does not expire.
 	HasFailedHere bool
+	// Listeners are those of the active host that the check tests, if it tests nothing else.
+	Listeners []string
 	// ListenerDown reports that the check has succeeded once, and tests only a listener that is down on the active host.
 	// That host is then a witness, too.
 	ListenerDown bool
@@ -160,7 +162,11 @@ func StillUnreached(tests problem.Tests, found State) problem.Problem {
 // faults returns what is known of the cause of a failure.
 func (c ClientCheck) faults(t Test) problem.Faults {
 	if t.Answered {
-		return problem.AnswersWithError.With(problem.None{})
+		faults := problem.AnswersWithError.With(problem.None{})
+		if len(c.Listeners) == 1 && !c.ListenerDown {
+			faults = slices.Concat(problem.BackendAnswers.With(problem.TestedListener{Listener: c.Listeners[0]}), faults)
+		}
+		return faults
 	}
 	if c.HasSuccess() { // a rule of the kernel can redirect the port
 		return nil

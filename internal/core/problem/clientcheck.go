@@ -120,6 +120,16 @@ var AnswersWithError = DefineFault[None](FaultRow{
 	Remedy: "Correct what the answer names, in the service or in client-check. The log of the server can say more. If the answer is not from this service, look for another program at that port, or another machine with the address.",
 })
 
+// BackendAnswers stands beside [AnswersWithError] if the check tests a listener, which only passes answers on.
+var BackendAnswers = DefineFault[TestedListener](FaultRow{
+	Code: "backend-answers", Title: "a client check gets a wrong answer through a listener",
+	Reason: "the listener {listener} leads that port to its backends",
+	Remedy: "Look first at the backends of {listener}, and at what their check does not test. To list them: mrkmctl proxies",
+})
+
+// TestedListener is one that a client check tests.
+type TestedListener struct{ Listener string }
+
 // DNSElsewhere is why a client check of the DNS port gets no answer.
 var DNSElsewhere = DefineFault[DNSAddresses](FaultRow{
 	Code: "dns-elsewhere", Title: "the DNS server of Murakumo does not listen at a virtual IP",

@@ -126,7 +126,7 @@ func (w *watch) failingTesters() (count int) {
 func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (changed bool) {
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
 	tested := availability.ClientCheck{Alias: c.duty.Name, Address: c.address(), RunsProgram: c.duty.ClientCheck.RunsProgram()}
-	tested.Unbound, tested.Unfinished = in.unbound, w.expected == unfinished
+	tested.Listeners, tested.Unbound, tested.Unfinished = c.listeners, in.unbound, w.expected == unfinished
 	tested.HasWarned = slices.ContainsFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.FailsAtTimes.Code })
 	tested.HasLoneGlitch = now.Sub(w.loneGlitch) < availability.GlitchWindow
 	if !m.verdict.ByActive && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {

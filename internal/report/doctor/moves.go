@@ -132,13 +132,17 @@ func (x *search) harmOn(next roster.Candidate, s roster.Service) (worst problem.
 
 // moveAdvice returns how to try another host, or that this has not helped.
 func (x *search) moveAdvice(f *fault) string {
+	doubt := ""
+	if problem.BackendAnswers.In(f.Faults) {
+		doubt = "A standby helps only if it has other backends. "
+	}
 	switch {
 	case x.hasFollowed(f):
 		return "This began on another host, so look first at what the hosts have in common."
 	case x.preempts(f.Host, f.Alias):
-		return "To try another host, run on {host}: mrkmctl drain {alias}"
+		return doubt + "To try another host, run on {host}: mrkmctl drain {alias}"
 	}
-	return "To try another host: mrkmctl move {alias}"
+	return doubt + "To try another host: mrkmctl move {alias}"
 }
 
 // preempts reports whether a host would undo the move of an alias.

@@ -152,6 +152,18 @@ func TestMoveAfterErrorAnswer(t *testing.T) {
 	}
 }
 
+// A wrong answer through a listener is that of a backend, which the standbys may share.
+func TestAdviceForAnswerOfBackend(t *testing.T) {
+	s := newStory(t)
+	tests := []availability.Test{{Proven: true, Failures: 2, Answered: true}, {Proven: true, Failures: 2, Answered: true}}
+	s.host("web-1").Facts.Problems = availability.ClientCheck{Alias: "shop", Listeners: []string{"front"}, Tests: tests}.Problems()
+	s.outcome()
+	advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
+	if !strings.Contains(advice, "What to do: Look first at the backends of front") || !strings.Contains(advice, "helps only if it has other backends") {
+		t.Error(advice)
+	}
+}
+
 // TestWarningBesideClientCheck: it is no proven cause, and the verdict has it all the same.
 func TestWarningBesideClientCheck(t *testing.T) {
 	for warning, isTold := range map[string]bool{
