@@ -192,6 +192,7 @@ func (x *Duty) step(r *resource, at cloud.Situation, ev cloud.Event) {
 			r.end()
 		case cloud.Repair:
 			x.Log.Warn("verify failed; running on-activate again", "alias", x.name, "error", r.state.Gone.Detail, "problem", problem.VerifyFails.Code)
+			x.Journal.Add(journal.Entry{Event: journal.VerifyFailed, Alias: x.name, Error: r.state.Gone.Detail})
 			x.driver.Reassert()
 		case cloud.HandOver:
 			x.noteFailure(cause.TakeoverFailed.With(r.state.Failed.Detail))

@@ -148,7 +148,7 @@ func (c *Commands) ask(ctx context.Context, n *why.Node, request reportRequest, 
 	n.Report = report
 	switch {
 	case err != nil:
-		n.Missing = why.NoResponse
+		n.Missing, n.IsHeard = why.NoResponse, c.Gossip.Hears(n.Address)
 	case n.Report.Now.IsZero(): // it does not know the request
 		n.Missing = why.EarlierRelease
 	default:

@@ -46,6 +46,9 @@ func (a About) label() string { return cmp.Or(a.Name, a.Address.String()) }
 // heard is what is known of a host that is deaf.
 const heard = "it is heard, but packets to it do not arrive"
 
+// unanswered is what is known of a host whose large packets get lost, or that is very busy.
+const unanswered = "it is heard, but has not sent its report"
+
 func (p *present) about(c roster.Candidate) About {
 	n := p.report(c)
 	a := About{
@@ -120,6 +123,10 @@ func (p *present) absent(c roster.Candidate) string {
 		return "active, as far as this host knows: " + heard
 	case c.Contact == roster.Deaf:
 		return heard
+	case p.report(c).IsHeard && c.Role == roster.Active:
+		return "active: " + unanswered
+	case p.report(c).IsHeard:
+		return unanswered
 	case c.Status == catalog.Dead && !responded.IsZero():
 		return "has not responded since " + p.clock(responded)
 	case c.Status == catalog.Dead && at != "":

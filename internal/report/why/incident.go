@@ -162,7 +162,7 @@ func (in *Incident) add(reasons ...Reason) {
 func (s *story) outageIncident(o *outage, troubles []*trouble) *Incident {
 	delays := s.detailed(o, s.delays(o))
 	reasons, listeners := s.withListeners(o, withFewErrors(s.withLaterErrors(o)))
-	in := s.newIncident(o.span, slices.Concat(reasons, s.faultsOfWinner(o), s.departures(o), s.failuresAfterRestarts(o), delays, s.heldBack(o))...)
+	in := s.newIncident(o.span, slices.Concat(reasons, s.faultsOfRivals(o), s.departures(o), s.failuresAfterRestarts(o), s.failedVerifies(o), delays, s.heldBack(o))...)
 	if listeners != nil {
 		s.mentionChange(in, listeners[0])
 	} else {

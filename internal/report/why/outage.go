@@ -207,7 +207,7 @@ func (s *story) recordedEnd(o *outage) time.Time {
 func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	o := &outage{span: span{before.to, next.from}, reasons: before.reasonsUntil(earliest(next.from, s.now)), next: next.by}
 	o.unsure = before.by.unwatched && before.to.Equal(before.by.to) || next.by != nil && next.by.found && next.from.Equal(next.by.from)
-	o.unsure = o.unsure || s.dutiless && before.mayOverlap(next)
+	o.unsure = o.unsure || s.dutiless && s.mayPrecedeCrash(o)
 	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next) || o.reasons[0].isSampled || before.resumesLate(next)
 	mayHaveEndedIt := func(t *tenure) bool {
 		return t.mayBeginEarlier && t.from.After(o.from) && t.from.Sub(o.to).Abs() < unnoticed
@@ -222,10 +222,15 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	return append(all, o)
 }
 
-// mayOverlap reports whether a host that has crashed can have served until another one began: only its last sign of life dates that crash.
-func (by service) mayOverlap(next service) bool {
-	isBound := by.by.mayEndLater && by.to.Equal(by.by.to)
-	return isBound && next.by != nil && next.by.node != by.by.node && next.from.Sub(by.to) < journal.AliveEvery
+// mayPrecedeCrash reports whether a host can have served through an outage, and crashed later: only its last sign of life dates that crash.
+func (s *story) mayPrecedeCrash(o *outage) bool {
+	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+		untilNextSign := span{t.to, t.to.Add(journal.AliveEvery)}
+		if !t.mayEndLater || !untilNextSign.has(o.from) || !untilNextSign.has(o.to) || s.startedIn(t.node, span{t.to, o.to}) {
+			return false
+		}
+		return slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.to.Equal(t.to) })
+	})
 }
 
 // unprovenFor returns how long a service has to last to have ended the outage before it.
@@ -241,7 +246,7 @@ func (by service) unprovenFor() time.Duration {
 func (by service) resumesLate(next service) bool {
 	return by.end.row().EndsLate || slices.ContainsFunc(by.lapses, func(l *lapse) bool {
 		return l.from.Before(next.from) && l.why.row().EndsLate
-	})
+	}) || next.by != nil && slices.ContainsFunc(next.by.lapses, func(l *lapse) bool { return l.why.endsLate && l.to.Equal(next.from) })
 }
 
 // endsForOneLook reports whether the host went on after it had once found that no client could reach it.
@@ -285,10 +290,10 @@ func (s *story) departures(o *outage) (all []Reason) {
 	return all
 }
 
-// faultsOfWinner returns why a host served nobody after its rival had left the service to it, as at the end of a split.
-func (s *story) faultsOfWinner(o *outage) (all []Reason) {
+// faultsOfRivals returns why other hosts served nobody that were active, too, when an outage began, as in a split.
+func (s *story) faultsOfRivals(o *outage) (all []Reason) {
 	for _, t := range s.tenures {
-		if first := o.reasons[0]; first.Code != Yielded || t.node != first.Other || !t.has(o.from) {
+		if s.dutiless || o.isCausedBy(t.node) || !t.has(o.from) {
 			continue
 		}
 		for _, l := range t.lapses {
@@ -309,6 +314,16 @@ func (s *story) failuresAfterRestarts(o *outage) (all []Reason) {
 		if e != nil && o.has(e.run.from) && o.isCausedBy(c.Address) && !o.hasFailedCheckOn(c.Address) {
 			failing := span{e.run.from, earliest(o.to, s.nextOn(c.Address, s.middle(o), isHealth))}
 			all = append(all, Reason{Code: CheckFailed, Time: failing.from, until: failing.to, Node: c.Address, Detail: e.Entry.Error})
+		}
+	}
+	return all
+}
+
+// failedVerifies returns the first failure of verify on each host during an outage.
+func (s *story) failedVerifies(o *outage) (all []Reason) {
+	for _, e := range during(s.timeline.events[s.alias], o.span) {
+		if e.is(journal.VerifyFailed) && !slices.ContainsFunc(all, func(r Reason) bool { return r.Node == e.Node }) {
+			all = append(all, Reason{Code: Meanwhile, Time: e.Time, Node: e.Node, Detail: with("verify failed on "+e.Name, e.Entry.Error)})
 		}
 	}
 	return all

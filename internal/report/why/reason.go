@@ -57,6 +57,8 @@ type Reason struct {
 	mayPrecede, mayFollow bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
 	isSampled bool
+	// endsLate reports that gossip dates the end of a silence. It looks for lost hosts only every few seconds.
+	endsLate bool
 	// isUnwitnessed reports that only hosts which were cut off have noticed a silence.
 	isUnwitnessed bool
 }

@@ -15,6 +15,8 @@ type Node struct {
 	Name    string
 	// Missing is why the report is missing; zero: it is there.
 	Missing Missing
+	// IsHeard reports, of a node without a response, that its heartbeats still arrive.
+	IsHeard bool
 	// Via is the node that passed the request on, because this one could not reach the node itself.
 	Via string
 	Report

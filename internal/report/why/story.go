@@ -231,7 +231,8 @@ func (s *story) addSilence(t *tenure) {
 		ofNew = append(ofNew, selected(s.missesOf(t.node, at), func(m *miss) bool { return m.by == before.node })...)
 	}
 	if ofNew != nil && s.missedByThird(before.node, t.node, t.took.Time) == nil {
-		t.lapses = append(t.lapses, &lapse{ofNew[0].join(at), Reason{Code: Silence, Node: t.node}})
+		why := Reason{Code: Silence, Node: t.node, endsLate: !s.involves(ofNew[0].by)} // only candidates get heartbeats
+		t.lapses = append(t.lapses, &lapse{ofNew[0].join(at), why})
 		return
 	}
 	ofSilent := s.missesOf(before.node, at)

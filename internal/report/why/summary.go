@@ -183,6 +183,8 @@ func (p *present) sayActive(c roster.Candidate) (told Reason) {
 	switch {
 	case p.isSilent(c) && c.Contact == roster.Deaf:
 		p.say("%s is active on %s: %s.", p.Alias, where, heard)
+	case n.IsHeard:
+		p.say("%s is active on %s: %s. To test the network: mrkmctl doctor", p.Alias, where, unanswered)
 	case p.isSilent(c):
 		p.say("%s is active on %s, as far as this host knows: %s does not respond.", p.Alias, where, c.Label())
 	case c.Role == roster.Starting:

@@ -23,9 +23,10 @@ var ofPeers = map[journal.Event]string{
 var ofDuties = map[journal.Event]string{
 	journal.Healthy: "healthy", journal.Unhealthy: "unhealthy", journal.Taking: "takes over", journal.Inactive: "released the service",
 	journal.Unreachable: "a virtual IP is cut off", journal.Reachable: "the virtual IP is no longer cut off", journal.Delivered: "the cloud delivers the address here",
-	journal.Declined: "the cloud does not move the address here",
-	journal.Diverted: "the cloud no longer delivers the address here",
-	journal.Chosen:   "follow passes", journal.NotChosen: "follow no longer passes",
+	journal.Declined:     "the cloud does not move the address here",
+	journal.VerifyFailed: "verify failed",
+	journal.Diverted:     "the cloud no longer delivers the address here",
+	journal.Chosen:       "follow passes", journal.NotChosen: "follow no longer passes",
 }
 
 // sentence returns what an event means; "": people do not need it.

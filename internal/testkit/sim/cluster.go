@@ -148,6 +148,7 @@ type Host struct {
 	addressChanged func()
 	running        *process
 	ended          error // the error of a daemon that ended by itself
+	takenOut       bool  // see TakeOut
 	// unplugged is since when its network link is down, unreachable that of the VIP only; zero: it is up.
 	unplugged, unreachable time.Time
 	stalled                time.Time // until when its daemon stands still
@@ -353,6 +354,9 @@ func (h *Host) boot() *process {
 				if h.broken {
 					return errors.New("the service does not answer")
 				}
+				if h.takenOut {
+					return check.ErrTakenOut
+				}
 				return nil
 			}
 		},
@@ -484,6 +488,13 @@ func (h *Host) Break() { h.setBroken(true) }
 
 // Mend repairs the host's service.
 func (h *Host) Mend() { h.setBroken(false) }
+
+// TakeOut lets the host's check fail as by a maintenance file, or ends that. Its service works on.
+func (h *Host) TakeOut(out bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.takenOut = out
+}
 
 // Works reports whether the host's service works.
 func (h *Host) Works() bool {

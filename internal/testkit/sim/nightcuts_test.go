@@ -142,6 +142,39 @@ func TestStandbyIsCutOffFirst(t *testing.T) {
 	}
 }
 
+// The standby gets its cable back and takes over. Gossip of the third host, which lacks the service, finds it only seconds later.
+func TestGossipDatesReturnLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pairAndThird, true, 1)
+		defer n.Stop()
+		cable := n.inject(cableLoss, n.Hosts[1])
+		time.Sleep(time.Minute)
+		n.inject(daemonStop, n.Hosts[0])
+		time.Sleep(25 * time.Second)
+		heal := n.Net.Cut(sim.Partition([]netip.Addr{n.Hosts[1].Addr}, []netip.Addr{n.Hosts[2].Addr}))
+		n.repair(cable)
+		time.Sleep(5 * time.Second)
+		heal()
+		time.Sleep(20 * time.Second)
+		n.wantHistory("1 outage", "!at least")
+	})
+}
+
+// The standby takes over during a cut, and its service crashes. The outage has the reason of each host.
+func TestCrashDuringCutInPair(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pair, false, 1)
+		defer n.Stop()
+		cut := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(8 * time.Second)
+		n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(time.Minute)
+		n.repair(cut)
+		time.Sleep(30 * time.Second)
+		n.wantHistory("1 outage")
+	})
+}
+
 // The operator asks on a standby that is cut off, or that can only receive. No client has noticed anything.
 func TestHistoryOnCutOffStandby(t *testing.T) {
 	for _, size := range []layout{pairAndThird, quartet} {

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
@@ -272,5 +273,34 @@ func TestLongOutageNamesEachHost(t *testing.T) {
 		n.inject(serviceFreeze, n.Hosts[0])
 		n.inject(daemonStop, n.Hosts[1])
 		n.wantHistory("no failover to server-03 for")
+	})
+}
+
+// A maintenance file moves the service. The check has found it working until then.
+func TestMoveByFile(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		active.TakeOut(true)
+		n.Within(10*time.Second, "the next host takes over", func() string { return n.Acts(n.Hosts[1]) })
+		time.Sleep(time.Minute)
+		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "no outage", "server-02 took over", "Uptime: 100 %")
+	})
+}
+
+// The service has died, and on-activate does not start it. Only verify says why.
+func TestOutageHasFailedVerify(t *testing.T) {
+	withVerify := plainSetup
+	withVerify.write = func(_ *testing.T, c *sim.Cluster) {
+		c.OneActive()
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) {
+				d := &cfg.Duties[0]
+				cfg.HealthChecks, d.OnActivate, d.OnInactivate, d.Verify = nil, config.Command{"start"}, config.Command{"stop"}, config.Command{"is-active"}
+			})
+		}
+	}
+	tellNight(t, withVerify, func(n *night, active *sim.Host) {
+		n.inject(serviceCrash, active)
+		time.Sleep(time.Minute)
+		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "1 outage", "meanwhile: verify failed on server-01: exit status 3")
 	})
 }
