@@ -53,7 +53,11 @@ func (s *Script) Eval(ctx context.Context, run func(ctx context.Context, c Call)
 
 // endsWithMarker reports whether the last line is `not file_check`, and an earlier one tests something else.
 func (s *Script) endsWithMarker() bool {
-	return isMarker(s.lines[len(s.lines)-1]) && slices.ContainsFunc(s.lines, func(n node) bool { return !isMarker(n) })
+	isTest := func(n node) bool {
+		_, isLiteral := n.(literal)
+		return !isLiteral && !isMarker(n)
+	}
+	return isMarker(s.lines[len(s.lines)-1]) && slices.ContainsFunc(s.lines, isTest)
 }
 
 func isMarker(n node) bool {

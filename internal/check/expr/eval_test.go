@@ -107,6 +107,7 @@ func TestEvalTakenOut(t *testing.T) {
 	}
 	for src, want := range map[string]bool{
 		"tcp_check 1\nnot file_check '/a'":                      true,
+		"true\nnot file_check '/a'":                             false,
 		"not file_check '/a'":                                   false,
 		"not file_check '/a'\ntcp_check 1":                      false,
 		"tcp_check 2\nnot file_check '/a'":                      false,

@@ -29,6 +29,8 @@ type resource struct {
 	waiting []chan struct{}    // closed when no reading or test runs
 	// isDeclined reports that the journal has why the cloud does not move the address here.
 	isDeclined bool
+	// notedFailures is the beginning of the latest series of failures of verify that the journal has.
+	notedFailures time.Time
 }
 
 func (r *resource) isCloud() bool { return r.address.IsValid() }
@@ -152,6 +154,14 @@ func (x *Duty) noteDecline(r *resource) {
 	}
 }
 
+// noteFailedVerify writes to the journal the first failure of a series. The others would push the past out of it.
+func (x *Duty) noteFailedVerify(r *resource) {
+	if failures := r.state.Gone; !failures.Since.Equal(r.notedFailures) {
+		r.notedFailures = failures.Since
+		x.Journal.Add(journal.Entry{Event: journal.VerifyFailed, Alias: x.name, Error: failures.Detail})
+	}
+}
+
 // lacksRecords reports whether a host of an earlier run has not shown up. It may be a candidate.
 func (x *Duty) lacksRecords() bool {
 	view := x.Catalog.View()
@@ -192,7 +202,7 @@ func (x *Duty) step(r *resource, at cloud.Situation, ev cloud.Event) {
 			r.end()
 		case cloud.Repair:
 			x.Log.Warn("verify failed; running on-activate again", "alias", x.name, "error", r.state.Gone.Detail, "problem", problem.VerifyFails.Code)
-			x.Journal.Add(journal.Entry{Event: journal.VerifyFailed, Alias: x.name, Error: r.state.Gone.Detail})
+			x.noteFailedVerify(r)
 			x.driver.Reassert()
 		case cloud.HandOver:
 			x.noteFailure(cause.TakeoverFailed.With(r.state.Failed.Detail))

@@ -40,7 +40,7 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		passedBefore := before != nil && before.Succeeded()
 		// An application that reports a failure has worked until now.
 		// So has a service that a file takes out, until its host is unhealthy.
-		if result.Succeeded() || reported && passedBefore || errors.Is(err, check.ErrTakenOut) && !c.isUnhealthy(cfg.Name) {
+		if result.Succeeded() || reported && passedBefore || errors.Is(err, check.ErrTakenOut) && !h.isUnhealthy.Load() {
 			h.good.Store(&begin)
 		}
 		if result.Succeeded() != passedBefore || failed.closedPort() != closedBefore {
@@ -51,11 +51,6 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		}
 		return err
 	}
-}
-
-func (c *Checks) isUnhealthy(name string) bool {
-	health, _, _ := c.Records.Service(name)
-	return health == failover.Unhealthy
 }
 
 // takeReports makes reports go to push, or nowhere if it is nil.

@@ -59,3 +59,22 @@ func TestReportedFailure(t *testing.T) {
 		}
 	})
 }
+
+// A service that a file takes out has worked until its host became unhealthy, and no longer.
+func TestTakenOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, h := new(Checks), new(healthCheck)
+		c.Probe = func(config.HealthCheck) check.Probe { return func(context.Context) error { return check.ErrTakenOut } }
+		probe, start := c.probe(h, config.HealthCheck{}), time.Now()
+		for _, isUnhealthy := range []bool{false, false, true} {
+			time.Sleep(time.Second)
+			h.isUnhealthy.Store(isUnhealthy)
+			if probe(t.Context()) == nil {
+				t.Fatal("the check has passed")
+			}
+		}
+		if got := h.good.Load().Sub(start); got != 2*time.Second {
+			t.Errorf("it has worked for %v", got)
+		}
+	})
+}

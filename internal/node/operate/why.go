@@ -148,7 +148,8 @@ func (c *Commands) ask(ctx context.Context, n *why.Node, request reportRequest, 
 	n.Report = report
 	switch {
 	case err != nil:
-		n.Missing, n.IsHeard = why.NoResponse, c.Gossip.Hears(n.Address)
+		n.Missing = why.NoResponse
+		n.IsHeard = c.Gossip.Hears(n.Address) && c.Gossip.Silence(n.Address) < time.Since(begin)/2
 	case n.Report.Now.IsZero(): // it does not know the request
 		n.Missing = why.EarlierRelease
 	default:

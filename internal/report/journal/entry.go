@@ -68,7 +68,7 @@ const (
 	// UnitRestarted says that the unit in Note runs again after a restart that the daemon has not ordered.
 	UnitRestarted Event = "unit-restarted"
 
-	// VerifyFailed says that on-activate runs again because verify has failed. Error has what it found.
+	// VerifyFailed says that verify has begun to fail, so on-activate runs again. Error has what it found.
 	VerifyFailed Event = "verify-failed"
 
 	// The check fails with another Error than the entry before has, or has never passed.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
@@ -221,8 +222,18 @@ func (p *present) readiness(c roster.Candidate) string {
 		return "follow passes here"
 	case !p.isReady(c), p.isOccupied():
 		return "healthy"
+	case p.isDownDespiteCheck():
+		return "healthy, but its check would not show the same fault"
 	}
 	return "healthy, ready to take over"
+}
+
+// isDownDespiteCheck reports whether clients get nothing from an active host whose check passes. So that of a standby proves little.
+func (p *present) isDownDespiteCheck() bool {
+	return p.news != nil && p.news.State == availability.Down && slices.ContainsFunc(p.service.Candidates, func(c roster.Candidate) bool {
+		n := p.report(c)
+		return c.Role == roster.Active && n.Missing == 0 && n.Works && n.Unreachable == ""
+	})
 }
 
 // isOccupied reports whether a machine that is not known to be active answers for a virtual IP. Often only the next

@@ -269,10 +269,11 @@ func (in *Incident) hasReason(code Code) bool {
 	return slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Code == code })
 }
 
-// harmsBeside reports whether a trouble harmed clients of the alias during an outage, on a host that served
+// harmsBeside reports whether a trouble harmed clients of the alias, or befell its database, during an outage, on a host that served
 // nobody for another problem. A host records one cause of a state, which can be only what testers saw.
 func (s *story) harmsBeside(p *trouble, in *Incident) bool {
-	if p.Alias != s.alias && !s.usedResolverOf(p, in.span) || p.Harm() == problem.Harmless || slices.Contains(problem.OfClientChecks, p.Code) {
+	isNewFault := p.Kind == problem.KindDatabase && p.Severity >= problem.Warning && in.has(p.from)
+	if p.Alias != s.alias && !s.usedResolverOf(p, in.span) || p.Harm() == problem.Harmless && !isNewFault || slices.Contains(problem.OfClientChecks, p.Code) {
 		return false
 	}
 	isTold := func(r Reason) bool { return r.problem == string(p.Code) }

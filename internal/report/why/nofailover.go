@@ -53,7 +53,7 @@ func (s *story) mayHaveAwaitedHost(o *outage) bool {
 	if o.length(s.now) < calm || first.Code == Unserved {
 		return false
 	}
-	lacksWait := o.next != nil && o.next.seen && words[first.Code].fault
+	lacksWait := o.next != nil && o.next.seen && (words[first.Code].fault || first.couldNotServe)
 	return lacksWait || slices.ContainsFunc(during(s.timeline.events[s.alias], o.span), (*Event).isFailure)
 }
 
@@ -98,14 +98,15 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 			when = when.within(o.span)
 			all = append(all, Reason{Code: code, Time: when.from, Node: c.Address, Seconds: when.length(s.now).Seconds(), Detail: detail})
 		}
-		if absence != "" {
+		failedCheck := s.failedCheckOn(c.Address, at)
+		if absence != "" && (absence != StandbySilent || failedCheck == nil) { // its own record counts before a silence
 			all = append(all, Reason{Code: absence, Time: latest(since, o.from), Node: c.Address})
 			continue
 		}
 		if order, when := s.orderOn(c.Address, at); order != "" {
 			add(waitOrder, when, order)
 		}
-		if e := s.failedCheckOn(c.Address, at); e != nil {
+		if e := failedCheck; e != nil {
 			add(waitHealth, span{e.Time, s.nextOn(c.Address, at, isHealth)}, e.Entry.Error)
 			wait := &all[len(all)-1]
 			wait.errors = s.errorsDuring(e, wait.extent())

@@ -207,12 +207,12 @@ func (s *story) recordedEnd(o *outage) time.Time {
 func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	o := &outage{span: span{before.to, next.from}, reasons: before.reasonsUntil(earliest(next.from, s.now)), next: next.by}
 	o.unsure = before.by.unwatched && before.to.Equal(before.by.to) || next.by != nil && next.by.found && next.from.Equal(next.by.from)
-	o.unsure = o.unsure || s.dutiless && s.mayPrecedeCrash(o)
+	o.unsure = o.unsure || s.mayPrecedeCrash(o.span)
 	o.atMost = before.by.mayEndLater && before.to.Equal(before.by.to) || before.endsForOneLook(next) || o.reasons[0].isSampled || before.resumesLate(next)
 	mayHaveEndedIt := func(t *tenure) bool {
 		return t.mayBeginEarlier && t.from.After(o.from) && t.from.Sub(o.to).Abs() < unnoticed
 	}
-	o.atMost = o.atMost || slices.ContainsFunc(s.tenures, mayHaveEndedIt)
+	o.atMost = o.atMost || slices.ContainsFunc(s.tenures, mayHaveEndedIt) || s.mayPrecedeCrash(span{o.from, o.from})
 	wasServed := before.end.isSampled && before.to.After(before.from) // a check has passed while that host served
 	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < before.unprovenFor() && all[n].goesOnWith(o, s.now) {
 		o.atMost = o.atMost || all[n].atMost || o.from.After(all[n].to) // clients may have been served in between
@@ -222,11 +222,11 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	return append(all, o)
 }
 
-// mayPrecedeCrash reports whether a host can have served through an outage, and crashed later: only its last sign of life dates that crash.
-func (s *story) mayPrecedeCrash(o *outage) bool {
-	return slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+// mayPrecedeCrash reports whether a host can have served a name through a span, and crashed later: only its last sign of life dates that crash.
+func (s *story) mayPrecedeCrash(when span) bool {
+	return s.dutiless && slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		untilNextSign := span{t.to, t.to.Add(journal.AliveEvery)}
-		if !t.mayEndLater || !untilNextSign.has(o.from) || !untilNextSign.has(o.to) || s.startedIn(t.node, span{t.to, o.to}) {
+		if !t.mayEndLater || !untilNextSign.has(when.from) || !untilNextSign.has(when.to) || s.startedIn(t.node, span{t.to, when.to}) {
 			return false
 		}
 		return slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.to.Equal(t.to) })
@@ -321,7 +321,7 @@ func (s *story) failuresAfterRestarts(o *outage) (all []Reason) {
 
 // failedVerifies returns the first failure of verify on each host during an outage.
 func (s *story) failedVerifies(o *outage) (all []Reason) {
-	for _, e := range during(s.timeline.events[s.alias], o.span) {
+	for _, e := range during(s.timeline.events[s.alias], span{o.from.Add(-firstTest), o.to}) {
 		if e.is(journal.VerifyFailed) && !slices.ContainsFunc(all, func(r Reason) bool { return r.Node == e.Node }) {
 			all = append(all, Reason{Code: Meanwhile, Time: e.Time, Node: e.Node, Detail: with("verify failed on "+e.Name, e.Entry.Error)})
 		}

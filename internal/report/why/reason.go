@@ -59,6 +59,8 @@ type Reason struct {
 	isSampled bool
 	// endsLate reports that gossip dates the end of a silence. It looks for lost hosts only every few seconds.
 	endsLate bool
+	// outlastsWatch reports that it ends only because no host has watched any longer.
+	outlastsWatch bool
 	// isUnwitnessed reports that only hosts which were cut off have noticed a silence.
 	isUnwitnessed bool
 }

@@ -15,7 +15,7 @@ type Node struct {
 	Name    string
 	// Missing is why the report is missing; zero: it is there.
 	Missing Missing
-	// IsHeard reports, of a node without a response, that its heartbeats still arrive.
+	// IsHeard reports, of a node without a response, that its heartbeats have arrived until late in the wait.
 	IsHeard bool
 	// Via is the node that passed the request on, because this one could not reach the node itself.
 	Via string

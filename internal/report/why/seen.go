@@ -103,7 +103,8 @@ func (s *story) sawActive(w *watch, e *Event) *watch {
 	same := w != nil && w.number == e.Entry.Transition
 	switch {
 	case same && !w.released:
-		if !w.lasts() { // it may have recovered while nobody watched. Otherwise the next entry says so
+		if !w.lasts() && w.sick != nil { // it may have recovered while nobody watched. Otherwise the next entry says so
+			w.sick.why.outlastsWatch = true
 			finish(&w.sick, w.to)
 		}
 		w.to, w.unwatched, w.mayEndLater, w.watchers[e.Node] = forever, false, false, e.run

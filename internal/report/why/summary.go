@@ -314,7 +314,11 @@ func (p *present) sayLastOutage(outages []*outage, told Reason) {
 		return
 	}
 	for _, r := range p.outageIncident(o, nil).Reasons {
-		if !r.isLike(told) && r.Code != Unknown && len(reasons) < 2 {
+		switch {
+		case r.isLike(told), r.Code == Unknown, len(reasons) == 2:
+		case r.Code == Meanwhile:
+			reasons = append(reasons, r.Detail)
+		default:
 			reasons = append(reasons, cmp.Or(r.harm(), p.short(r)))
 		}
 	}

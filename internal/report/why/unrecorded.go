@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 )
@@ -15,6 +16,9 @@ import (
 // unrecordedHosts returns the hosts without a journal that may have served during an outage, after the last host
 // with a journal went away. That makes its length an upper bound, and no shorter: they can have been frozen, or without a quorum.
 func (s *story) unrecordedHosts(o *outage) []netip.Addr {
+	if host, found := s.unrecordedPredecessor(o); found {
+		return []netip.Addr{host}
+	}
 	first := o.reasons[0]
 	own := last(s.runs[first.Node], func(r *run) bool { return r.from.Before(o.from) })
 	if first.Code != Stopped && first.Code != Crashed || own == nil || own.lasts() {
@@ -30,6 +34,16 @@ func (s *story) unrecordedHosts(o *outage) []netip.Addr {
 		isAssumed := s.dutiless && s.involves(host) // see assumeServing
 		return s.runs[host] == nil && !isAssumed && s.mayBeCandidate(host) && !slices.ContainsFunc(s.givenUp(host, o.from), hasAll)
 	})
+}
+
+// unrecordedPredecessor returns the host that has released the service to the one that ended an outage, if no journal has its tenure.
+func (s *story) unrecordedPredecessor(o *outage) (host netip.Addr, found bool) {
+	if o.next == nil || o.next.took == nil || o.next.followsSilence() {
+		return host, false
+	}
+	host = o.next.took.Entry.Cause.Node
+	hasTenure := slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node == host && t.touches(o.widened(moment)) })
+	return host, s.nodes[host] != nil && s.runs[host] == nil && !hasTenure && o.next.took.Entry.Cause.Is(cause.Released)
 }
 
 // beginsWithoutJournal reports whether an outage begins with the silence of a host whose journal is missing. Only that has its earlier faults.

@@ -81,6 +81,7 @@ func Explain(f Facts) Answer {
 	service, _ := f.Assessment.Service(f.Alias)
 	p := &present{story: newTimeline(f.Nodes, f.Now).story(f.Alias, service.Service), Facts: f, findings: f.Assessment.About(service, f.Voters)}
 	p.isStateUnknown = p.state() == availability.Unknown
+	p.news = f.Assessment.News(func(s availability.Subject) bool { return s == availability.OfService(f.Alias) })
 	a := Answer{Kind: OfAlias, Name: f.Alias, Alias: f.Alias, Active: []netip.Addr{}, Findings: p.findings, Problems: toDo(p.findings), Events: p.latestEvents(), Nodes: []About{}}
 	for _, c := range service.Candidates {
 		if a.Nodes = append(a.Nodes, p.about(c)); c.HasDuty() {
@@ -90,7 +91,6 @@ func Explain(f Facts) Answer {
 	if next, found := p.failover().Next(); found && service.HasDuty() && next.Readiness == roster.Ready {
 		a.Next = next.Address
 	}
-	p.news = f.Assessment.News(func(s availability.Subject) bool { return s == availability.OfService(f.Alias) })
 	p.summarize()
 	a.News, a.Summary = p.news, p.summary
 	return a

@@ -278,7 +278,7 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 		Error:    v["error"], User: v["user"], Keys: strings.Fields(strings.ReplaceAll(v["keys"], ",", "")), Resumed: strings.Fields(v["resumed"]),
 	}
 	if v.has("cause") {
-		e.Cause = cause.Cause{Code: v["cause"], Detail: v["detail"]}
+		e.Cause = cause.Cause{Code: v["cause"], Detail: v["detail"], Transition: uint64(v.number("follows"))}
 		e.Cause.Node, _ = netip.ParseAddr(v["by"])
 		e.Why = cmp.Or(e.Why, e.Cause.String())
 	}
@@ -331,7 +331,7 @@ func (s *script) addReferences() {
 			numbers[own] = e.Transition
 		}
 		if e.Event == journal.Taking || e.Event == journal.Active {
-			e.Cause.Transition, taking[own] = numbers[fmt.Sprint(e.Cause.Node, e.Alias)], e.Event == journal.Taking
+			e.Cause.Transition, taking[own] = cmp.Or(e.Cause.Transition, numbers[fmt.Sprint(e.Cause.Node, e.Alias)]), e.Event == journal.Taking
 		}
 	}
 }

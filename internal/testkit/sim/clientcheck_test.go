@@ -438,6 +438,7 @@ func TestServerAnswersWithError(t *testing.T) {
 		time.Sleep(noticed)
 		lines := c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation()
 		wantWords(t, strings.Join(lines, "\n"), "access denied", "Correct what the answer names", "!firewall", "To try another host: mrkmctl move")
+		wantWords(t, whyText(t, c.Hosts[2]), "healthy, but its check would not show the same fault", "!ready to take over")
 		return c.Hosts[0]
 	})
 }

@@ -171,7 +171,9 @@ func TestCrashDuringCutInPair(t *testing.T) {
 		time.Sleep(time.Minute)
 		n.repair(cut)
 		time.Sleep(30 * time.Second)
-		n.wantHistory("1 outage")
+		past := n.judgeHistory()
+		causes := past.Incidents[len(past.Incidents)-1].Causes
+		wantWords(t, strings.Join(causes, "\n"), "the health check on server-02 failed", "server-02 did not hear it")
 	})
 }
 

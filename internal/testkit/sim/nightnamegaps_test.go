@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"net/netip"
 	"testing"
 	"time"
 
@@ -116,5 +117,55 @@ func TestOutageOnSlowNetwork(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			n.wantHeadline(n.Hosts[2], "is DOWN")
 		}
+	})
+}
+
+// The host with the failed check gets its cable back. Until it has found the other one, it cannot know that nobody serves.
+func TestRejoiningHostClaimsNoOutage(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(10 * time.Second)
+		cable := n.inject(cableLoss, n.Hosts[0])
+		time.Sleep(20 * time.Second)
+		heal := n.Net.Cut(func(from, to netip.Addr) bool { return from != to })
+		n.repair(cable)
+		time.Sleep(2 * time.Second)
+		n.wantHeadline(n.Hosts[0], "!DOWN")
+		heal()
+	})
+}
+
+// Both hosts reboot in turn, and only one has a working service. Its last sign of life is seconds before its end.
+func TestOutageMayBeginBeforeCrash(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[1])
+		n.awaitSignOfLife(0)
+		time.Sleep(journal.AliveEvery - 6*time.Second)
+		first := n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(10 * time.Second)
+		n.repair(first)
+		time.Sleep(4 * time.Second)
+		second := n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(10 * time.Second)
+		n.repair(second)
+		time.Sleep(30 * time.Second)
+		n.wantHistory("was down for up to")
+	})
+}
+
+// The checks of both hosts fail, and their rooms lose each other meanwhile. That silence has kept no host from serving.
+func TestFailedCheckCountsBeforeSilence(t *testing.T) {
+	nightOfName(t, pairInRooms, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(3 * time.Second)
+		n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(7 * time.Second)
+		split := n.inject(uplinkLoss, n.Hosts[0])
+		time.Sleep(26 * time.Second)
+		n.repair(split)
+		time.Sleep(4 * time.Second)
+		n.inject(switchFault, n.Hosts[3])
+		time.Sleep(10 * time.Second)
+		wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "its health check failed, too", "!it did not respond")
 	})
 }

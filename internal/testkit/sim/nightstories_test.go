@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -299,8 +300,25 @@ func TestOutageHasFailedVerify(t *testing.T) {
 		}
 	}
 	tellNight(t, withVerify, func(n *night, active *sim.Host) {
-		n.inject(serviceCrash, active)
+		crash := n.inject(serviceCrash, active)
 		time.Sleep(time.Minute)
+		n.repair(crash)
+		time.Sleep(20 * time.Second)
 		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "1 outage", "meanwhile: verify failed on server-01: exit status 3")
+		wantWords(n.t, whyText(n.t, n.Hosts[2]), "; verify failed on server-01: exit status 3. All outages")
+		if noted := slices.DeleteFunc(active.Journal(), func(e journal.Entry) bool { return e.Event != journal.VerifyFailed }); len(noted) != 1 {
+			n.t.Errorf("the journal has %d entries of one series of failures", len(noted))
+		}
+	})
+}
+
+// The active host has just lost its power. Its last heartbeat is recent, and proves nothing.
+func TestDeadHostIsNotHeard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pair, false, 1)
+		defer n.Stop()
+		n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(500 * time.Millisecond)
+		wantWords(t, whyText(t, n.Hosts[1]), "server-01 does not respond", "!it is heard")
 	})
 }
