@@ -299,3 +299,10 @@ type AddressCopy struct {
 	Alias, Link string
 	Address     netip.Addr
 }
+
+// TakenOut is why a check fails although its service works.
+var TakenOut = DefineFault[None](FaultRow{
+	Code: "taken-out", Title: "a file takes a host out of its service",
+	Reason: "that file exists, and the rest of the check passes",
+	Remedy: "Remove that file when the host is to serve again.",
+})

@@ -284,6 +284,7 @@ func TestMoveByFile(t *testing.T) {
 		n.Within(10*time.Second, "the next host takes over", func() string { return n.Acts(n.Hosts[1]) })
 		time.Sleep(time.Minute)
 		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "no outage", "server-02 took over", "Uptime: 100 %")
+		wantWords(n.t, whyText(n.t, n.Hosts[2]), "Remove that file", "!Repair the service")
 	})
 }
 
