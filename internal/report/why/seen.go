@@ -92,10 +92,21 @@ func (s *story) assumeServing(c roster.Candidate) {
 	}
 	for _, r := range s.serviceRecords() { // another host has seen that nobody served
 		if r.state == availability.Down && r.event.Entry.Vacant && r.from.Before(t.to) {
-			t.lapses = append(t.lapses, &lapse{r.span, Reason{Code: Unknown, Node: c.Address}})
+			if known := (span{s.seesSince(r, c.Address), r.to}); known.from.Equal(r.from) || known.length(s.now) > lookDelay {
+				t.lapses = append(t.lapses, &lapse{known, Reason{Code: Unknown, Node: c.Address}})
+			}
 		}
 	}
 	s.tenures = append(s.tenures, t)
+}
+
+// seesSince returns from when on a record says something about a host. A witness that was cut off itself dates its record back into that time.
+func (s *story) seesSince(r *record, host netip.Addr) time.Time {
+	missed := s.silenceAt(path{r.event.Node, host}, r.from)
+	if missed == nil || s.cuts(r.event.Node, span{r.from, r.from}.widened(estimateLags)) == nil {
+		return r.from
+	}
+	return missed.to
 }
 
 // sawActive takes that a host was seen active. With a known number, it has been all the time.

@@ -169,3 +169,23 @@ func TestFailedCheckCountsBeforeSilence(t *testing.T) {
 		wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "its health check failed, too", "!it did not respond")
 	})
 }
+
+// A host that is cut off fails its check, and then meets the others again. It has not seen what they served meanwhile.
+func TestReturningWitnessDatesNoOutage(t *testing.T) {
+	nightOfName(t, quartet, func(n *night) {
+		cut := n.inject(switchFault, n.Hosts[3])
+		time.Sleep(16 * time.Second)
+		for _, h := range n.Hosts[1:] {
+			n.inject(serviceCrash, h)
+		}
+		time.Sleep(8 * time.Second)
+		slowReturn := n.Net.Cut(sim.Partition([]netip.Addr{n.Hosts[0].Addr}, []netip.Addr{n.Hosts[3].Addr}))
+		n.repair(cut)
+		time.Sleep(4 * time.Second)
+		slowReturn()
+		time.Sleep(4 * time.Second)
+		n.inject(switchFault, n.Hosts[0])
+		time.Sleep(3 * time.Second)
+		wantWords(n.t, historyOn(n.t, n.Hosts[3], sim.Service, n.begin).Text(), "!was down")
+	})
+}
