@@ -14,6 +14,10 @@ import (
 // A single one can be a lost packet, or the last moment of a move.
 const ConfirmingFailures = 2
 
+// failuresAmidGlitches is how many have to fail on each host for an outage, if single tests have failed lately.
+// With one of two backends broken, two hosts fail twice in a row every few seconds.
+const failuresAmidGlitches = 4
+
 // Test is the latest result of a client check on one host.
 type Test struct {
 	Tester netip.Addr
@@ -67,6 +71,8 @@ type ClientCheck struct {
 	HasWarned bool
 	// HasLoneGlitch reports that a glitch which still counts has changed no state, so that the journal lacks it.
 	HasLoneGlitch bool
+	// IsErratic reports that single tests have failed lately, between others that succeeded.
+	IsErratic bool
 	// Unbound is why nothing listens at the tested port of the active host, if that host can prove it.
 	Unbound problem.Faults
 }
@@ -78,7 +84,8 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	unproven := selectTests(c.Tests, Test.isUnproven)
 	// The failure of a single host can be its own fault, so it begins no outage.
 	activeAgrees := c.ListenerDown || c.UnitDown || c.Unfinished
-	allAgree := len(failing) == len(counting) && (len(counting) > 1 || c.Before == Down || activeAgrees)
+	mayBeChance := c.IsErratic && slices.ContainsFunc(failing, func(t Test) bool { return t.Failures < failuresAmidGlitches })
+	allAgree := len(failing) == len(counting) && (len(counting) > 1 && !mayBeChance || c.Before == Down || activeAgrees)
 	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
 	hasFailed := c.Before == Down || c.Before == Degraded
 	ofAll, ofSome := problem.Unreached, problem.PartlyUnreached

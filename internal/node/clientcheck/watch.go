@@ -38,6 +38,8 @@ type watch struct {
 	replied time.Time
 	// loneGlitch is when a tester last told of a failure that was over before it became a verdict.
 	loneGlitch time.Time
+	// erraticUntil is until when such a failure counts, whatever verdicts have followed.
+	erraticUntil time.Time
 	// neverFailed reports that all tests succeeded when the watch before ended, and that none has failed since.
 	neverFailed bool
 	// hasFailed is [availability.ClientCheck.HasFailedHere], and wasDown reports that this has proved an outage.
@@ -95,7 +97,7 @@ func (w *watch) note(tester netip.Addr, r reply) {
 	}
 	endsVerdict := r.at.Sub(w.confirmed) <= verdictOutlasts // a tester counts each outage as a glitch, too, when it is over
 	if before, hasReplied := w.replies[tester]; hasReplied && r.Glitches > before.Glitches && !endsVerdict {
-		w.loneGlitch = r.at
+		w.loneGlitch, w.erraticUntil = r.at, r.at.Add(availability.GlitchWindow)
 	}
 	if hasResult := r.result != (result{}); hasResult {
 		w.replies[tester], w.replied = r, r.at
@@ -129,6 +131,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	tested.Listeners, tested.Unbound, tested.Unfinished = c.listeners, in.unbound, w.expected == unfinished
 	tested.HasWarned = slices.ContainsFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.FailsAtTimes.Code })
 	tested.HasLoneGlitch = now.Sub(w.loneGlitch) < availability.GlitchWindow
+	tested.IsErratic = tested.HasWarned || now.Before(w.erraticUntil)
 	if !m.verdict.ByActive && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.verdict.State
 	}
@@ -178,7 +181,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 func (w *watch) failures(tested availability.ClientCheck, now time.Time) []problem.Problem {
 	found := tested.Problems()
 	for i, p := range found {
-		found[i].Since = w.beginning(p)
+		found[i].Since = w.beginning(p, tested.IsErratic)
 		if p.Harm() != problem.Harmless && !isUntested(p) {
 			w.confirmed, w.loneGlitch = now, time.Time{}
 		}
@@ -220,8 +223,8 @@ func (w *watch) awaitsFirstResult(now time.Time) bool {
 }
 
 // beginning returns since when a problem lasts. One that replaces another one does not reach back
-// into the time of that one.
-func (w *watch) beginning(p problem.Problem) time.Time {
+// into the time of that one, unless it is an outage that has only waited for more failures.
+func (w *watch) beginning(p problem.Problem, isErratic bool) time.Time {
 	if i := slices.IndexFunc(w.problems, func(known problem.Problem) bool { return isSame(known, p) }); i >= 0 {
 		return w.problems[i].Since
 	}
@@ -229,7 +232,8 @@ func (w *watch) beginning(p problem.Problem) time.Time {
 		return !availability.IsGlitch(known.Code) && known.Code != problem.ReachedEarly.Code // these stand beside others
 	})
 	isUndated := isUntested(p) && p.Since.IsZero()
-	if isUndated || replaces && p.Since.Before(w.judged) {
+	hasWaited := isErratic && p.Code == problem.Unreached.Code
+	if isUndated || replaces && !hasWaited && p.Since.Before(w.judged) {
 		return w.judged
 	}
 	return p.Since

@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"fmt"
+	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
@@ -683,5 +685,31 @@ func TestCheckCommandNamesClientCheck(t *testing.T) {
 			n.t.Fatalf("got %v", err)
 		}
 		wantWords(n.t, err.Error(), "client-check", "mrkmctl why "+sim.Service)
+	})
+}
+
+// One of two backends answers with an error. Now and then both testers fail twice in a row, which is no outage.
+// A real one soon after that has its whole length.
+func TestHalfOfRequestsFail(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		active, begin := c.Hosts[0], time.Now()
+		for _, seconds := range []time.Duration{1, 2, 3, 2, 1, 3} {
+			blockAt(c, active, sim.Rejected)
+			time.Sleep(seconds * time.Second)
+			c.World.SetWays(nil)
+			time.Sleep(2 * time.Second)
+		}
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Text(), "fails now and then", "was degraded", "!was down")
+
+		blockAt(c, active, sim.Rejected)
+		time.Sleep(20 * time.Second)
+		c.World.SetWays(nil)
+		time.Sleep(2 * time.Minute)
+		past := historyOn(t, c.Hosts[1], sim.Service, begin)
+		i := slices.IndexFunc(past.Incidents, func(in why.Incident) bool { return in.Out > 0 })
+		if i < 0 || math.Abs(past.Incidents[i].Out-20) > 2 {
+			t.Errorf("no outage of 20 s in\n%s", past.Text())
+		}
+		return active
 	})
 }
