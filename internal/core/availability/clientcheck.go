@@ -14,9 +14,9 @@ import (
 // A single one can be a lost packet, or the last moment of a move.
 const ConfirmingFailures = 2
 
-// failuresAmidGlitches is how many have to fail on each host for an outage, if single tests have failed lately.
-// With one of two backends broken, two hosts fail twice in a row every few seconds.
-const failuresAmidGlitches = 4
+// failuresBeyondChance is how many wrong answers in a row each host has to get for an outage, if they have come by chance lately.
+// With one of two backends broken, two hosts get two in a row every few seconds.
+const failuresBeyondChance = 4
 
 // Test is the latest result of a client check on one host.
 type Test struct {
@@ -71,7 +71,7 @@ type ClientCheck struct {
 	HasWarned bool
 	// HasLoneGlitch reports that a glitch which still counts has changed no state, so that the journal lacks it.
 	HasLoneGlitch bool
-	// IsErratic reports that single tests have failed lately, between others that succeeded.
+	// IsErratic reports that tests have failed lately while others succeeded.
 	IsErratic bool
 	// Unbound is why nothing listens at the tested port of the active host, if that host can prove it.
 	Unbound problem.Faults
@@ -84,8 +84,9 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	unproven := selectTests(c.Tests, Test.isUnproven)
 	// The failure of a single host can be its own fault, so it begins no outage.
 	activeAgrees := c.ListenerDown || c.UnitDown || c.Unfinished
-	mayBeChance := c.IsErratic && slices.ContainsFunc(failing, func(t Test) bool { return t.Failures < failuresAmidGlitches })
-	allAgree := len(failing) == len(counting) && (len(counting) > 1 && !mayBeChance || c.Before == Down || activeAgrees)
+	_, mayBeChance := c.MayFailByChance()
+	testersSuffice := len(counting) > 1 && !mayBeChance
+	allAgree := len(failing) == len(counting) && (testersSuffice || c.Before == Down || activeAgrees)
 	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
 	hasFailed := c.Before == Down || c.Before == Degraded
 	ofAll, ofSome := problem.Unreached, problem.PartlyUnreached
@@ -118,6 +119,16 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 		all = append(all, problem.NoTester.With(c.arguments(Test{Error: c.Tests[0].Refusal}, c.Tests)))
 	}
 	return all
+}
+
+// MayFailByChance reports whether all tests fail, and too few yet to rule out chance. since is when an outage would have begun.
+func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
+	counting := selectTests(c.Tests, Test.counts)
+	isUnproved := func(t Test) bool { return t.Answered && t.Failures < failuresBeyondChance }
+	if !c.IsErratic || c.HasSuccess() || !slices.ContainsFunc(counting, isUnproved) {
+		return since, false
+	}
+	return datingTest(counting).Since, true
 }
 
 // HasFailure reports whether the latest test of a host that counts has failed.

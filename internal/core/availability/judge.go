@@ -34,7 +34,7 @@ type Sight struct {
 	Occupied map[string]bool
 	// Outside reports that the own host takes no part in the cluster, or none yet, so it does not know what the others serve.
 	Outside bool
-	// Rejoining reports that the link of the own host has just come back, and that it has not found the others yet.
+	// Rejoining reports that the own host has lost the others with its link, and has not had the time to find them again.
 	Rejoining bool
 	// Silent has the last heartbeats of hosts that have just fallen silent.
 	Silent map[netip.Addr]time.Time

@@ -38,8 +38,10 @@ type watch struct {
 	replied time.Time
 	// loneGlitch is when a tester last told of a failure that was over before it became a verdict.
 	loneGlitch time.Time
-	// erraticUntil is until when such a failure counts, whatever verdicts have followed.
+	// erraticUntil is the end of [availability.ClientCheck.IsErratic].
 	erraticUntil time.Time
+	// doubtedSince is since when all tests fail, if the latest judgement has found that this may be chance.
+	doubtedSince time.Time
 	// neverFailed reports that all tests succeeded when the watch before ended, and that none has failed since.
 	neverFailed bool
 	// hasFailed is [availability.ClientCheck.HasFailedHere], and wasDown reports that this has proved an outage.
@@ -131,7 +133,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	tested.Listeners, tested.Unbound, tested.Unfinished = c.listeners, in.unbound, w.expected == unfinished
 	tested.HasWarned = slices.ContainsFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.FailsAtTimes.Code })
 	tested.HasLoneGlitch = now.Sub(w.loneGlitch) < availability.GlitchWindow
-	tested.IsErratic = tested.HasWarned || now.Before(w.erraticUntil)
+	tested.IsErratic = now.Before(w.erraticUntil)
 	if !m.verdict.ByActive && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.verdict.State
 	}
@@ -172,6 +174,11 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	w.wasDown = isDownByTests && slices.ContainsFunc(found, isUnreached) || w.wasDown && !tested.HasSuccess()
 	isPartly := func(p problem.Problem) bool { return p.Code == problem.PartlyUnreached.Code }
 	w.hasFailed = (w.hasFailed || w.wasDown || slices.ContainsFunc(found, isPartly)) && !tested.HasSuccess()
+	disagree := tested.HasSuccess() && slices.ContainsFunc(found, isPartly)
+	if disagree || tested.IsErratic && tested.HasWarned {
+		w.erraticUntil = now.Add(availability.GlitchWindow)
+	}
+	w.doubtedSince, _ = tested.MayFailByChance()
 	changed = !slices.EqualFunc(found, w.problems, isSame)
 	w.problems, w.judged = found, now
 	return changed
@@ -181,7 +188,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 func (w *watch) failures(tested availability.ClientCheck, now time.Time) []problem.Problem {
 	found := tested.Problems()
 	for i, p := range found {
-		found[i].Since = w.beginning(p, tested.IsErratic)
+		found[i].Since = w.beginning(p)
 		if p.Harm() != problem.Harmless && !isUntested(p) {
 			w.confirmed, w.loneGlitch = now, time.Time{}
 		}
@@ -224,16 +231,18 @@ func (w *watch) awaitsFirstResult(now time.Time) bool {
 
 // beginning returns since when a problem lasts. One that replaces another one does not reach back
 // into the time of that one, unless it is an outage that has only waited for more failures.
-func (w *watch) beginning(p problem.Problem, isErratic bool) time.Time {
+func (w *watch) beginning(p problem.Problem) time.Time {
 	if i := slices.IndexFunc(w.problems, func(known problem.Problem) bool { return isSame(known, p) }); i >= 0 {
 		return w.problems[i].Since
+	}
+	if p.Code == problem.Unreached.Code && !w.doubtedSince.IsZero() {
+		return w.doubtedSince
 	}
 	replaces := slices.ContainsFunc(w.problems, func(known problem.Problem) bool {
 		return !availability.IsGlitch(known.Code) && known.Code != problem.ReachedEarly.Code // these stand beside others
 	})
 	isUndated := isUntested(p) && p.Since.IsZero()
-	hasWaited := isErratic && p.Code == problem.Unreached.Code
-	if isUndated || replaces && !hasWaited && p.Since.Before(w.judged) {
+	if isUndated || replaces && p.Since.Before(w.judged) {
 		return w.judged
 	}
 	return p.Since

@@ -223,7 +223,7 @@ func (p *present) readiness(c roster.Candidate) string {
 	case !p.isReady(c), p.isOccupied():
 		return "healthy"
 	case p.isDownDespiteCheck():
-		return "healthy, but its check would not show the same fault"
+		return "healthy, but so is the active host: it may have the same fault"
 	}
 	return "healthy, ready to take over"
 }

@@ -273,7 +273,8 @@ func (in *Incident) hasReason(code Code) bool {
 // nobody for another problem. A host records one cause of a state, which can be only what testers saw.
 func (s *story) harmsBeside(p *trouble, in *Incident) bool {
 	isNewFault := p.Kind == problem.KindDatabase && p.Severity >= problem.Warning && in.has(p.from)
-	if p.Alias != s.alias && !s.usedResolverOf(p, in.span) || p.Harm() == problem.Harmless && !isNewFault || slices.Contains(problem.OfClientChecks, p.Code) {
+	matters := p.Harm() != problem.Harmless || isNewFault
+	if p.Alias != s.alias && !s.usedResolverOf(p, in.span) || !matters || slices.Contains(problem.OfClientChecks, p.Code) {
 		return false
 	}
 	isTold := func(r Reason) bool { return r.problem == string(p.Code) }

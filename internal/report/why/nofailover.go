@@ -99,7 +99,8 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 			all = append(all, Reason{Code: code, Time: when.from, Node: c.Address, Seconds: when.length(s.now).Seconds(), Detail: detail})
 		}
 		failedCheck := s.failedCheckOn(c.Address, at)
-		if absence != "" && (absence != StandbySilent || failedCheck == nil) { // its own record counts before a silence
+		hadLeftName := s.dutiless && absence == StandbySilent && failedCheck != nil // on either side of a split
+		if absence != "" && !hadLeftName {
 			all = append(all, Reason{Code: absence, Time: latest(since, o.from), Node: c.Address})
 			continue
 		}

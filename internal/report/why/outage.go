@@ -212,7 +212,8 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 	mayHaveEndedIt := func(t *tenure) bool {
 		return t.mayBeginEarlier && t.from.After(o.from) && t.from.Sub(o.to).Abs() < unnoticed
 	}
-	o.atMost = o.atMost || slices.ContainsFunc(s.tenures, mayHaveEndedIt) || s.mayPrecedeCrash(span{o.from, o.from})
+	mayBeginLater := s.mayPrecedeCrash(span{o.from, o.from})
+	o.atMost = o.atMost || slices.ContainsFunc(s.tenures, mayHaveEndedIt) || mayBeginLater
 	wasServed := before.end.isSampled && before.to.After(before.from) // a check has passed while that host served
 	if n := len(all) - 1; n >= 0 && !wasServed && o.from.Sub(all[n].to) < before.unprovenFor() && all[n].goesOnWith(o, s.now) {
 		o.atMost = o.atMost || all[n].atMost || o.from.After(all[n].to) // clients may have been served in between
@@ -319,11 +320,12 @@ func (s *story) failuresAfterRestarts(o *outage) (all []Reason) {
 	return all
 }
 
-// failedVerifies returns the first failure of verify on each host during an outage.
+// failedVerifies returns the first failure of verify on each host during an outage, or just before it.
 func (s *story) failedVerifies(o *outage) (all []Reason) {
-	for _, e := range during(s.timeline.events[s.alias], span{o.from.Add(-firstTest), o.to}) {
+	for _, e := range during(s.timeline.events[s.alias], span{o.from.Add(-calm), o.to}) {
 		if e.is(journal.VerifyFailed) && !slices.ContainsFunc(all, func(r Reason) bool { return r.Node == e.Node }) {
-			all = append(all, Reason{Code: Meanwhile, Time: e.Time, Node: e.Node, Detail: with("verify failed on "+e.Name, e.Entry.Error)})
+			text := with("verify failed on "+e.Name, e.Entry.Error)
+			all = append(all, Reason{Code: Meanwhile, Time: e.Time, Node: e.Node, Detail: text, mayPrecede: e.Time.Before(o.from)})
 		}
 	}
 	return all

@@ -92,7 +92,8 @@ func (s *story) assumeServing(c roster.Candidate) {
 	}
 	for _, r := range s.serviceRecords() { // another host has seen that nobody served
 		if r.state == availability.Down && r.event.Entry.Vacant && r.from.Before(t.to) {
-			if known := (span{s.seesSince(r, c.Address), r.to}); known.from.Equal(r.from) || known.length(s.now) > lookDelay {
+			known := span{s.seesSince(r, c.Address), r.to}
+			if endsWithCut := known.from.After(r.from) && known.length(s.now) <= lookDelay; !endsWithCut {
 				t.lapses = append(t.lapses, &lapse{known, Reason{Code: Unknown, Node: c.Address}})
 			}
 		}

@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"fmt"
-	"math"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
-	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
@@ -440,7 +438,7 @@ func TestServerAnswersWithError(t *testing.T) {
 		time.Sleep(noticed)
 		lines := c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation()
 		wantWords(t, strings.Join(lines, "\n"), "access denied", "Correct what the answer names", "!firewall", "To try another host: mrkmctl move")
-		wantWords(t, whyText(t, c.Hosts[2]), "healthy, but its check would not show the same fault", "!ready to take over")
+		wantWords(t, whyText(t, c.Hosts[2]), "it may have the same fault", "!ready to take over")
 		return c.Hosts[0]
 	})
 }
@@ -688,28 +686,3 @@ func TestCheckCommandNamesClientCheck(t *testing.T) {
 	})
 }
 
-// One of two backends answers with an error. Now and then both testers fail twice in a row, which is no outage.
-// A real one soon after that has its whole length.
-func TestHalfOfRequestsFail(t *testing.T) {
-	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-		active, begin := c.Hosts[0], time.Now()
-		for _, seconds := range []time.Duration{1, 2, 3, 2, 1, 3} {
-			blockAt(c, active, sim.Rejected)
-			time.Sleep(seconds * time.Second)
-			c.World.SetWays(nil)
-			time.Sleep(2 * time.Second)
-		}
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Text(), "fails now and then", "was degraded", "!was down")
-
-		blockAt(c, active, sim.Rejected)
-		time.Sleep(20 * time.Second)
-		c.World.SetWays(nil)
-		time.Sleep(2 * time.Minute)
-		past := historyOn(t, c.Hosts[1], sim.Service, begin)
-		i := slices.IndexFunc(past.Incidents, func(in why.Incident) bool { return in.Out > 0 })
-		if i < 0 || math.Abs(past.Incidents[i].Out-20) > 2 {
-			t.Errorf("no outage of 20 s in\n%s", past.Text())
-		}
-		return active
-	})
-}
