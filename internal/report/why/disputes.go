@@ -61,9 +61,17 @@ func (t *timeline) mayBeCut(m *miss) bool {
 
 // isInUndecidedCut reports whether the outage of a name lies within such a time.
 func (s *story) isInUndecidedCut(o *outage) bool {
-	hasOutage := func(m *miss) bool { return m.widened(moment).has(o.from) && m.widened(moment).has(o.to) }
+	return s.anyUndecidedCut(func(m *miss) bool { return m.widened(moment).has(o.from) && m.widened(moment).has(o.to) })
+}
+
+// hasUndecidedCut reports whether a part of it does. The other host may have served then.
+func (s *story) hasUndecidedCut(o *outage) bool {
+	return s.anyUndecidedCut(func(m *miss) bool { return m.within(o.span).length(s.now) > moment })
+}
+
+func (s *story) anyUndecidedCut(is func(*miss) bool) bool {
 	for host := range s.runs {
-		if s.dutiless && slices.ContainsFunc(s.undecidedCuts(host), hasOutage) {
+		if s.dutiless && slices.ContainsFunc(s.undecidedCuts(host), is) {
 			return true
 		}
 	}

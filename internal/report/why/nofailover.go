@@ -98,8 +98,7 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 			when = when.within(o.span)
 			all = append(all, Reason{Code: code, Time: when.from, Node: c.Address, Seconds: when.length(s.now).Seconds(), Detail: detail})
 		}
-		failedCheck := s.failedCheckOn(c.Address, at)
-		hadLeftName := s.dutiless && absence == StandbySilent && failedCheck != nil // on either side of a split
+		hadLeftName := s.dutiless && absence == StandbySilent && s.failedCheckOn(c.Address, at) != nil // on either side of a split
 		if absence != "" && !hadLeftName {
 			all = append(all, Reason{Code: absence, Time: latest(since, o.from), Node: c.Address})
 			continue
@@ -107,7 +106,7 @@ func (s *story) hindrances(o *outage) (all []Reason) {
 		if order, when := s.orderOn(c.Address, at); order != "" {
 			add(waitOrder, when, order)
 		}
-		if e := failedCheck; e != nil {
+		if e := s.failedCheckOn(c.Address, at); e != nil {
 			add(waitHealth, span{e.Time, s.nextOn(c.Address, at, isHealth)}, e.Entry.Error)
 			wait := &all[len(all)-1]
 			wait.errors = s.errorsDuring(e, wait.extent())

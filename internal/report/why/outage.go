@@ -118,6 +118,7 @@ func (s *story) outages() []*outage {
 		o.endIfServedAgain()
 		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], s.addsCause)...)
 		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o) || s.isInUndecidedCut(o)
+		o.atMost = o.atMost || s.hasUndecidedCut(o)
 	}
 	if o := last(all, (*outage).lasts); o != nil {
 		wasSure := !o.unsure
@@ -245,9 +246,13 @@ func (by service) unprovenFor() time.Duration {
 // resumesLate reports whether a problem that can end late has kept the host from serving before the next service.
 // As the last cause it has dated the end. As an earlier one it can hide a time in which clients were served.
 func (by service) resumesLate(next service) bool {
+	isDatedByGossip := func(l *lapse) bool { return l.why.endsLate && l.to.Equal(next.from) }
+	if next.by != nil && slices.ContainsFunc(next.by.lapses, isDatedByGossip) {
+		return true
+	}
 	return by.end.row().EndsLate || slices.ContainsFunc(by.lapses, func(l *lapse) bool {
 		return l.from.Before(next.from) && l.why.row().EndsLate
-	}) || next.by != nil && slices.ContainsFunc(next.by.lapses, func(l *lapse) bool { return l.why.endsLate && l.to.Equal(next.from) })
+	})
 }
 
 // endsForOneLook reports whether the host went on after it had once found that no client could reach it.

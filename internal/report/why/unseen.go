@@ -60,6 +60,8 @@ func (s *story) unseenParts(o *outage) (all []*lapse) {
 		}
 		silent := part
 		switch {
+		case s.dutiless && r.Code == Unheard && i > 0 && o.reasons[i-1].Node == r.Node: // it has recovered only when nobody heard it
+			continue
 		case s.dutiless && (r.isOfDaemon() || r.Code == Unheard):
 			part.to = s.nameKeptUntil(r, part)
 		case s.isDisputed(r):

@@ -685,4 +685,3 @@ func TestCheckCommandNamesClientCheck(t *testing.T) {
 		wantWords(n.t, err.Error(), "client-check", "mrkmctl why "+sim.Service)
 	})
 }
-

@@ -489,11 +489,11 @@ func (h *Host) Break() { h.setBroken(true) }
 // Mend repairs the host's service.
 func (h *Host) Mend() { h.setBroken(false) }
 
-// TakeOut lets the host's check fail as by a maintenance file, or ends that. Its service works on.
-func (h *Host) TakeOut(out bool) {
+// TakeOut lets the host's check fail as by a maintenance file. Its service works on.
+func (h *Host) TakeOut() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.takenOut = out
+	h.takenOut = true
 }
 
 // Works reports whether the host's service works.

@@ -189,3 +189,38 @@ func TestReturningWitnessDatesNoOutage(t *testing.T) {
 		wantWords(n.t, historyOn(n.t, n.Hosts[3], sim.Service, n.begin).Text(), "!was down")
 	})
 }
+
+// The last host fails its check, is cut off, and recovers unheard. DNS has not had its address meanwhile.
+func TestUnheardRecoverySplitsNoOutage(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		first := n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(3 * time.Second)
+		second := n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(5 * time.Second)
+		cut := n.inject(switchFault, n.Hosts[1])
+		time.Sleep(6 * time.Second)
+		n.repair(second)
+		time.Sleep(17 * time.Second)
+		n.repair(first)
+		n.repair(cut)
+		time.Sleep(20 * time.Second)
+		n.wantHistory("1 outage", "!DNS still had")
+	})
+}
+
+// One of two hosts is cut off during an outage, and the other one recovers. Without its journal, the length is no lower bound.
+func TestOutageWithUndecidedCut(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[0])
+		crash := n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(20 * time.Second)
+		cut := n.inject(switchFault, n.Hosts[0])
+		n.repair(crash)
+		time.Sleep(20 * time.Second)
+		n.repair(cut)
+		time.Sleep(20 * time.Second)
+		n.inject(cableLoss, n.Hosts[1])
+		time.Sleep(2 * time.Second)
+		wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "was down for about")
+	})
+}

@@ -280,7 +280,7 @@ func TestLongOutageNamesEachHost(t *testing.T) {
 // A maintenance file moves the service. The check has found it working until then.
 func TestMoveByFile(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-		active.TakeOut(true)
+		active.TakeOut()
 		n.Within(10*time.Second, "the next host takes over", func() string { return n.Acts(n.Hosts[1]) })
 		time.Sleep(time.Minute)
 		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "no outage", "server-02 took over", "Uptime: 100 %")
