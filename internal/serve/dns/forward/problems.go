@@ -34,6 +34,7 @@ type doubts struct {
 	verdict  string // its response to both tests, such as REFUSED; "": it has not failed them
 	// failedSince is when it began to be silent or late, if it has responded after that; 0: it has not failed.
 	failedSince int64
+	failure     error  // see [health.failure], from before that response
 	wasDown     bool   // its recovery is still to be logged
 	response    string // the latest error, such as SERVFAIL
 }
@@ -44,6 +45,7 @@ func (u *upstream) keepFailure(now int64) {
 	h := &u.health
 	if (h.hasFailed(now) || h.isLate()) && (u.hasAnswered || u.home.outcomes.failedLast()) {
 		u.doubts.failedSince = cmp.Or(u.doubts.failedSince, u.doubts.provenSince(), h.silentSince, now)
+		u.doubts.failure = h.failure
 	}
 }
 

@@ -261,6 +261,25 @@ func TestRefusalIsNoTimeout(t *testing.T) {
 	}
 }
 
+// A server restarts, and its first response is that to a control query. It has refused connections, and nothing has timed out.
+func TestControlQueryKeepsTheError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, responds(dns.RcodeSuccess))
+		h.ask("example.org.")
+		h.change(1, refuses)
+		h.ask("a.example.org.")
+		h.Forwarder.mu.Lock()
+		for _, u := range h.Forwarder.upstreams {
+			u.recordResponse(attemptRef{}, h.now(), h.now())
+		}
+		h.Forwarder.mu.Unlock()
+		want := "names outside the cluster do not resolve on srv1: 10.0.0.1:53: connection refused"
+		if all := h.Problems(); len(all) != 1 || all[0].Words("srv1", "").Text() != want {
+			t.Errorf("got %v, want %s", all, want)
+		}
+	})
+}
+
 // TestDatedFromFirstFailure: tests prove a fault only later. Clients have failed since the last upstream did.
 func TestDatedFromFirstFailure(t *testing.T) {
 	for name, fault := range map[string]func(*dns.Msg, func(*dns.Msg)) error{

@@ -54,7 +54,9 @@ func (u *upstream) stats(now int64) UpstreamStats {
 	} else if s.isLate = c < failed && h.isLate(); c < failed && !s.isLate {
 		s.loops, s.rejects = u.doubts.looped, u.doubts.verdict
 		s.Up = !s.loops && s.rejects == "" && u.doubts.failedSince == 0 && (h.responses > 0 || !u.mustRespond)
-		s.onlyError = u.doubts.response
+		if s.onlyError = u.doubts.response; s.onlyError == "" && s.failure == nil { // only a control query has got a response
+			s.failure = u.doubts.failure
+		}
 	}
 	switch {
 	case s.loops:
