@@ -44,7 +44,7 @@ type Incident struct {
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
 	Reasons []Reason `json:"reasons"`
 	Causes  []string `json:"causes"`
-	// Lasting is the index of a later reason that took most of the outage, and longer than the first one; 0: none did.
+	// Lasting is the index of a later reason that took most of the time, and longer than the first one; 0: none did.
 	Lasting int `json:"lasting,omitempty"`
 	// Again has sentences, too: whether it can happen again, and what to do.
 	Again  []string `json:"again"`
@@ -273,7 +273,7 @@ func (in *Incident) hasReason(code Code) bool {
 // nobody for another problem. A host records one cause of a state, which can be only what testers saw.
 func (s *story) harmsBeside(p *trouble, in *Incident) bool {
 	isNewFault := p.Kind == problem.KindDatabase && p.Severity >= problem.Warning && in.has(p.from)
-	matters := p.Harm() != problem.Harmless || isNewFault
+	matters := p.Harm() != problem.Harmless || isNewFault || p.Kind == problem.KindUpstream
 	if p.Alias != s.alias && !s.usedResolverOf(p, in.span) || !matters || slices.Contains(problem.OfClientChecks, p.Code) {
 		return false
 	}
@@ -287,7 +287,8 @@ func (s *story) harmsBeside(p *trouble, in *Incident) bool {
 // usedResolverOf reports whether a trouble is of a resolver that clients used at the virtual IPs of the alias, within a time.
 func (s *story) usedResolverOf(p *trouble, when span) bool {
 	return availability.Harmed(p.Problem).Kind == availability.Resolver && slices.ContainsFunc(s.serviceRecords(), func(r *record) bool {
-		explains := r.event.Entry.ByResolver && availability.FailsTestOfResolver(p.Problem, r.event.Entry.Why)
+		// The harm of an upstream's fault depends on the other upstreams, so only the state has it.
+		explains := r.event.Entry.ByResolver && (p.Kind == problem.KindUpstream || availability.FailsTestOfResolver(p.Problem, r.event.Entry.Why))
 		return explains && slices.Contains(p.hosts, r.event.Node) && r.touches(when) && r.touches(p.span)
 	})
 }
@@ -457,7 +458,7 @@ func (in *Incident) lastingReason(now time.Time) (index int) {
 			return i
 		}
 	}
-	if in.Out == 0 || in.Times > 1 {
+	if in.Out+in.Degraded == 0 || in.Times > 1 {
 		return 0
 	}
 	longest := in.length(now) / 2

@@ -344,6 +344,7 @@ func TestShortHistoryNamesLastingCause(t *testing.T) {
 		"backends-fail-in-two-ways":  ": connection refused; for most of the time, it has no backend: timed out\n",
 		"error-with-an-identifier":   "; for most of the time, request z has failed",
 		"lease-without-a-quorum":     "; for most of the time, no failover for ",
+		"degraded-for-a-later-cause": "; for most of the time, a may not have served all clients: its upstream answers REFUSED",
 		"database-moved":             ": root moved it from db-1 to db-2\n",
 	} {
 		if got := reviewOf(t, name).Short(); !strings.Contains(got, want) {
