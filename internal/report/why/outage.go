@@ -228,7 +228,8 @@ func (s *story) addOutage(all []*outage, before, next service) []*outage {
 func (s *story) mayPrecedeCrash(when span) bool {
 	return s.dutiless && slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		untilNextSign := span{t.to, t.to.Add(journal.AliveEvery)}
-		if !t.mayEndLater || !untilNextSign.has(when.from) || !untilNextSign.has(when.to) || s.startedIn(t.node, span{t.to, when.to}) {
+		endsAlone := t.mayEndLater && t.end.Code != PowerLost
+		if !endsAlone || !untilNextSign.has(when.from) || !untilNextSign.has(when.to) || s.startedIn(t.node, span{t.to, when.to}) {
 			return false
 		}
 		return slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.to.Equal(t.to) })

@@ -224,3 +224,25 @@ func TestOutageWithUndecidedCut(t *testing.T) {
 		wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "was down for about")
 	})
 }
+
+// All hosts lose their power for less than the time between two signs of life. None has served until the first one was back.
+func TestShortPowerFailureOfName(t *testing.T) {
+	for first := range 3 {
+		nightOfName(t, trio, func(n *night) {
+			n.awaitSignOfLife(2)
+			for _, h := range n.Hosts {
+				h.Kill()
+			}
+			time.Sleep(7 * time.Second)
+			n.Hosts[first].Start()
+			time.Sleep(10 * time.Second)
+			for _, h := range n.Hosts {
+				if h != n.Hosts[first] {
+					h.Start()
+				}
+			}
+			time.Sleep(20 * time.Second)
+			wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "1 outage", "lost their power")
+		})
+	}
+}
