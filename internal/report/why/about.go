@@ -228,7 +228,8 @@ func (p *present) readiness(c roster.Candidate) string {
 	return "healthy, ready to take over"
 }
 
-// isDownDespiteCheck reports whether clients get nothing from an active host whose check passes. So that of a standby proves little.
+// isDownDespiteCheck reports whether clients get nothing from an active host whose check passes.
+// Then the check of a standby proves little.
 func (p *present) isDownDespiteCheck() bool {
 	return p.news != nil && p.news.State == availability.Down && slices.ContainsFunc(p.service.Candidates, func(c roster.Candidate) bool {
 		n := p.report(c)

@@ -64,7 +64,7 @@ func (s *story) isInUndecidedCut(o *outage) bool {
 	return s.anyUndecidedCut(func(m *miss) bool { return m.widened(moment).has(o.from) && m.widened(moment).has(o.to) })
 }
 
-// hasUndecidedCut reports whether a part of it does. The other host may have served then.
+// hasUndecidedCut reports whether a part of the outage of a name lies in such a time. The other host may have served then.
 func (s *story) hasUndecidedCut(o *outage) bool {
 	return s.anyUndecidedCut(func(m *miss) bool { return m.within(o.span).length(s.now) > moment })
 }

@@ -24,7 +24,7 @@ func TestWitnessOfSickHostCrashes(t *testing.T) {
 		n.inject(powerLoss, n.Hosts[1])
 		n.inject(powerLoss, n.Hosts[2])
 		time.Sleep(15 * time.Second)
-		wantWords(t, historyOn(t, n.Hosts[0], sim.Service, n.begin).Text(), "!was down for up to")
+		wantWords(t, historyOn(t, n.Hosts[0], sim.Service, n.begin).Text(), "was down for about", "!was down for up to")
 	})
 }
 

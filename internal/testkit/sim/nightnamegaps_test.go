@@ -186,7 +186,7 @@ func TestReturningWitnessDatesNoOutage(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		n.inject(switchFault, n.Hosts[0])
 		time.Sleep(3 * time.Second)
-		wantWords(n.t, historyOn(n.t, n.Hosts[3], sim.Service, n.begin).Text(), "!was down")
+		wantWords(n.t, historyOn(n.t, n.Hosts[3], sim.Service, n.begin).Text(), "had no response from server-04", "!was down")
 	})
 }
 
