@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -50,6 +51,9 @@ type mixedCluster struct {
 	kernels *addressWatch
 	stalls  *stallWatch
 	status  *statusWatch
+
+	patching sync.Mutex
+	patches  map[string]patch // by machine
 }
 
 // mixedHost is one of its hosts. Only one fault at a time changes it.
@@ -63,7 +67,7 @@ type mixedHost struct {
 
 // newMixedCluster starts four hosts, of which three vote, and two clients.
 func newMixedCluster(t *testing.T) *mixedCluster {
-	c := &mixedCluster{lab: newLab(t)}
+	c := &mixedCluster{lab: newLab(t), patches: map[string]patch{}}
 	c.stalls = watchStalls(t, c.bridge)
 	run(t, "ip", "-n", c.bridge, "link", "add", "br1", "up", "type", "bridge") // the other side of a partition
 	for number := 1; number <= 4; number++ {

@@ -153,18 +153,39 @@ func (c *mixedCluster) setPort(t *testing.T, machine string, words ...string) {
 	run(t, append([]string{"ip", "-n", c.bridge, "link", "set", "to-" + machine}, words...)...)
 }
 
+// patch is where the cable of a machine leads. A split can have a host that another fault has cut off, and must not end that cut.
+type patch struct{ isCut, isSplitOff bool }
+
+// repatch changes that of a machine.
+func (c *mixedCluster) repatch(t *testing.T, machine string, change func(*patch)) {
+	c.patching.Lock()
+	defer c.patching.Unlock()
+	p := c.patches[machine]
+	change(&p)
+	c.patches[machine] = p
+	switch {
+	case p.isCut:
+		c.setPort(t, machine, "nomaster")
+	case p.isSplitOff:
+		c.setPort(t, machine, "master", "br1")
+	default:
+		c.setPort(t, machine, "master", "br0")
+	}
+}
+
 // separate gives hosts and the client of a fault a network of their own. The client returns first, so that it hears what the
 // return of the hosts causes.
 func (c *mixedCluster) separate(t *testing.T, m *mishap, hosts ...*mixedHost) (join func()) {
 	m.besideClient = hosts
-	plugInto := func(bridge string) {
-		c.setPort(t, m.client.name, "master", bridge)
+	splitOff := func(is bool) {
+		change := func(p *patch) { p.isSplitOff = is }
+		c.repatch(t, m.client.name, change)
 		for _, h := range hosts {
-			c.setPort(t, h.name, "master", bridge)
+			c.repatch(t, h.name, change)
 		}
 	}
-	plugInto("br1")
-	return func() { plugInto("br0") }
+	splitOff(true)
+	return func() { splitOff(false) }
 }
 
 func (h *mixedHost) signal(t *testing.T, sig syscall.Signal) {
@@ -257,9 +278,9 @@ func starveDaemon(t *testing.T, _ *mixedCluster, m *mishap) {
 }
 
 func cutHostOff(t *testing.T, c *mixedCluster, m *mishap) {
-	c.unplug(t, m.host.host)
+	c.repatch(t, m.host.name, func(p *patch) { p.isCut = true })
 	time.Sleep(m.lasts)
-	c.plugAgain(t, m.host.host)
+	c.repatch(t, m.host.name, func(p *patch) { p.isCut = false })
 }
 
 func cutOffWithClient(t *testing.T, c *mixedCluster, m *mishap) {
