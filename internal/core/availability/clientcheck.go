@@ -131,6 +131,17 @@ func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
 	return datingTest(counting).Since, true
 }
 
+// ShowsErratic reports whether the tests count as erratic for a [GlitchWindow] from now on: they disagree, or have
+// done so, and still have their warning. found are the problems that the host reports.
+func (c ClientCheck) ShowsErratic(found []problem.Problem) bool {
+	return c.HasSuccess() && FailsPartly(found) || c.IsErratic && c.HasWarned
+}
+
+// FailsPartly reports whether problems say that only some testers fail, or the only one.
+func FailsPartly(found []problem.Problem) bool {
+	return slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Code == problem.PartlyUnreached.Code })
+}
+
 // HasFailure reports whether the latest test of a host that counts has failed.
 func (c ClientCheck) HasFailure() bool {
 	return slices.ContainsFunc(selectTests(c.Tests, Test.counts), Test.fails)

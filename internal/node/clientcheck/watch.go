@@ -172,10 +172,8 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	}
 	isUnreached := func(p problem.Problem) bool { return p.Code == problem.Unreached.Code }
 	w.wasDown = isDownByTests && slices.ContainsFunc(found, isUnreached) || w.wasDown && !tested.HasSuccess()
-	isPartly := func(p problem.Problem) bool { return p.Code == problem.PartlyUnreached.Code }
-	w.hasFailed = (w.hasFailed || w.wasDown || slices.ContainsFunc(found, isPartly)) && !tested.HasSuccess()
-	disagree := tested.HasSuccess() && slices.ContainsFunc(found, isPartly)
-	if disagree || tested.IsErratic && tested.HasWarned {
+	w.hasFailed = (w.hasFailed || w.wasDown || availability.FailsPartly(found)) && !tested.HasSuccess()
+	if tested.ShowsErratic(found) {
 		w.erraticUntil = now.Add(availability.GlitchWindow)
 	}
 	w.doubtedSince, _ = tested.MayFailByChance()
