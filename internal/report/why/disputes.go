@@ -118,6 +118,11 @@ func (t *timeline) knewOfCut(host netip.Addr, when span) bool {
 	return len(during(t.provedDeaf[host], when))+len(during(t.linkReturns[host], when)) > 0
 }
 
+// wasDeaf reports whether a host that was not heard has recorded that no packet arrived there either.
+func (t *timeline) wasDeaf(r Reason) bool {
+	return len(during(t.provedDeaf[r.Node], t.unheardTime(r))) > 0
+}
+
 // isOneSideOfSplit reports whether a host that others missed in a span had company.
 func (t *timeline) isOneSideOfSplit(host netip.Addr, when span) bool {
 	cuts := t.cuts(host, when)

@@ -296,6 +296,10 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 		if n := s.nodes[r.Node]; n != nil && (n.Missing == Silent || n.Missing == NoResponse) {
 			return words[Silence].again + ". Ask again when " + s.name(r.Node) + " is back"
 		}
+	case Unheard, BothActive:
+		if s.wasDeaf(r) {
+			return "No packet arrived at " + s.name(r.Node) + " then. It can recur until you know why: look at its cable, and at its port on the switch"
+		}
 	case ServerShutDown:
 		if pause, _ := s.commandOn(r.Node, r.Time, cause.PauseOrder); pause != nil {
 			return ""

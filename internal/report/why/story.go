@@ -56,6 +56,7 @@ func (s *story) read() *story {
 	}
 	for _, t := range s.tenures {
 		s.addCutBeforeEnd(t)
+		s.addDeafCuts(t)
 		s.addFailedTests(t)
 		s.addLastingSilence(t)
 	}

@@ -10,8 +10,36 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// This file judges the silence of an active host that no other host has replaced, as during a freeze.
-// No takeover records that time, and the host itself does not notice that it is cut off.
+// This file judges the silence of an active host that no takeover has recorded, as during a freeze.
+// By the journal of that host, it has served.
+
+// addDeafCuts notes that a host served nobody while others missed it, and no packet arrived there. Its silence alone can be a firewall against gossip.
+func (s *story) addDeafCuts(t *tenure) {
+	for _, cut := range s.cuts(t.node, t.span) {
+		if deafness := s.deafnessIn(cut); deafness != nil && !s.dutiless && !t.explains(cut) {
+			why := Reason{Code: Unheard, Node: t.node, Other: cut.by, endsLate: !deafness.isShort}
+			t.lapses = append(t.lapses, &lapse{cut.within(deafness.span), why})
+		}
+	}
+}
+
+// deafnessIn returns for how long the host of a cut heard nobody, if it has recorded that no packet arrived; else nil.
+func (t *timeline) deafnessIn(cut *miss) (deafness *miss) {
+	deaf := during(t.provedDeaf[cut.node], cut.span)
+	if len(deaf) == 0 {
+		return nil
+	}
+	for other := range t.nodes {
+		switch m := t.silenceAt(path{cut.node, other}, deaf[0].Time); {
+		case m == nil:
+		case deafness == nil:
+			deafness = &miss{span: m.span, isShort: m.isShort}
+		default:
+			deafness = &miss{span: deafness.within(m.span), isShort: deafness.isShort || m.isShort}
+		}
+	}
+	return deafness
+}
 
 // addFailedTests notes that a host served nobody while it was cut off alone, and all of two or more testers failed.
 func (s *story) addFailedTests(t *tenure) {

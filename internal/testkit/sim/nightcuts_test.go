@@ -374,3 +374,51 @@ func TestBrokenHostWinsAfterSplit(t *testing.T) {
 		wantWords(t, afterSplit, "the client-check of mysql-server fails at server-01")
 	})
 }
+
+// The active host is back before another one takes over. A cut is an outage then, and a firewall against gossip is none.
+func TestOnlyDeafHostIsDown(t *testing.T) {
+	for name, c := range map[string]struct {
+		trouble
+		isFrozen bool
+		lasts    time.Duration
+		want     []string
+	}{
+		"a short cut":        {switchFault, false, 2200 * time.Millisecond, []string{"was down for 2.", "No packet arrived at server-01"}},
+		"a cut in a freeze":  {switchFault, true, 30 * time.Second, []string{"1 outage", "No packet arrived at server-01"}},
+		"a short firewall":   {gossipBlock, false, 2200 * time.Millisecond, []string{"perhaps an outage", "!was down"}},
+		"a firewall, frozen": {gossipBlock, true, 30 * time.Second, []string{"perhaps an outage", "!was down"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n := newNight(t, plainSetup, trio, false, 1)
+				defer n.Stop()
+				if c.isFrozen {
+					n.inject(serviceFreeze, n.Hosts[0])
+				}
+				fault := n.inject(c.trouble, n.Hosts[0])
+				time.Sleep(c.lasts)
+				n.repair(fault)
+				time.Sleep(20 * time.Second)
+				n.wantHistory(c.want...)
+			})
+		})
+	}
+}
+
+// A standby has yielded after a split, so it has the highest number. Later it has to wait before it replaces the active host.
+func TestLateTakeoverAfterSplit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, false, 1)
+		defer n.Stop()
+		split := n.inject(uplinkLoss, n.Hosts[1])
+		time.Sleep(5 * time.Second)
+		n.repair(split)
+		time.Sleep(time.Minute)
+		freeze := n.inject(serviceFreeze, n.Hosts[1])
+		n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(8 * time.Second)
+		n.repair(freeze)
+		time.Sleep(20 * time.Second)
+		wantWords(t, historyOn(t, n.Hosts[1], sim.Service, freeze.from).Text(), "takes over: server-01 was active and is silent")
+	})
+}

@@ -21,7 +21,7 @@ var obstacles = map[string]func(*night){
 
 // blockGossip cuts the daemon of a host off. Its clients are still served.
 func (n *night) blockGossip(h *sim.Host) (undo func()) {
-	return n.Net.Cut(func(from, to netip.Addr) bool { return from != to && (from == h.Addr || to == h.Addr) })
+	return n.Net.Block(func(from, to netip.Addr) bool { return from != to && (from == h.Addr || to == h.Addr) })
 }
 
 func (n *night) historyOn(h *sim.Host) string { return historyOn(n.t, h, sim.Service, n.begin).Text() }
