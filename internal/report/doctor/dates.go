@@ -154,6 +154,7 @@ func (r subjectRecord) afterLastService(s availability.Standing) availability.St
 		seemedToServe := p.State == s.State && !p.TookOver.IsZero() && p.From.Sub(p.TookOver) > availability.HandOver
 		switch {
 		case p.AfterService && s.State == availability.Down && p.From.After(s.Since):
+			p.OrEarlier = p.OrEarlier || s.OrEarlier // the others may have missed that host, and so may its clients
 			s = datedBy(s, p.Period)
 		case seemedToServe && p.From.Sub(s.Since) > availability.HandOver:
 			s = datedBy(s, p.Period)

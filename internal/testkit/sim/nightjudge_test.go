@@ -218,7 +218,7 @@ func (n *night) judgeHistory() why.History {
 // isInUntoldSplit reports whether a time is in a split that is over, and of which a history lacks a journal: see docs/limits.md.
 func (n *night) isInUntoldSplit(at time.Time, past why.History) bool {
 	return len(past.Missing) > 0 && slices.ContainsFunc(n.faults, func(f *nightFault) bool {
-		return f.trouble == uplinkLoss && at.After(f.from.Add(-inexact)) && at.Before(f.to)
+		return f.trouble == uplinkLoss && at.After(f.from.Add(-inexact)) && at.Before(f.to.Add(inexact)) // gossip finds its end late
 	})
 }
 
