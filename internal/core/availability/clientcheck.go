@@ -95,11 +95,9 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 	}
 	switch {
 	case isConfirmed && allAgree: // the testers have no fault, so the problem names none
-		shown := datingTest(failing)
-		all = append(all, ofAll.With(c.arguments(shown, nil)).Because(c.faults(shown)))
+		all = append(all, c.failure(ofAll, datingTest(failing), nil))
 	case isConfirmed:
-		shown := slices.MinFunc(failing, bySince)
-		all = append(all, ofSome.With(c.arguments(shown, failing)).Because(c.faults(shown)))
+		all = append(all, c.failure(ofSome, slices.MinFunc(failing, bySince), failing))
 	case c.ListenerDown && !c.HasSuccess():
 		all = append(all, c.listenerDown(failing))
 	case hasFailed && !c.HasSuccess():
@@ -119,6 +117,13 @@ func (c ClientCheck) Problems() (all []problem.Problem) {
 		all = append(all, problem.NoTester.With(c.arguments(Test{Error: c.Tests[0].Refusal}, c.Tests)))
 	}
 	return all
+}
+
+// failure returns the problem of failed tests. One of them supplies the error and the time.
+func (c ClientCheck) failure(row problem.Typed[problem.Tests], shown Test, named []Test) problem.Problem {
+	p := row.With(c.arguments(shown, named)).Because(c.faults(shown))
+	p.NoticedLate = shown.FromFirst
+	return p
 }
 
 // MayFailByChance reports whether all tests fail, and too few yet to rule out chance. since is when an outage would have begun.

@@ -57,6 +57,8 @@ type Reason struct {
 	mayPrecede, mayFollow bool
 	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
 	isSampled bool
+	// isLate reports that the fault may be older than its record.
+	isLate bool
 	// endsLate reports that gossip dates the end of a silence. It looks for lost hosts only every few seconds.
 	endsLate bool
 	// outlastsWatch reports that it ends only because no host has watched any longer.

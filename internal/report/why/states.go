@@ -47,7 +47,7 @@ func (r *record) hasCause(code problem.Code) bool { return r.event.Entry.Cause.C
 // reason returns the problem of a harm.
 func (r *record) reason() Reason {
 	e := r.event.Entry
-	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code, manner: e.Manner}
+	why := Reason{Code: Unserved, Time: r.from, Node: r.event.Node, Detail: e.Why, problem: e.Cause.Code, manner: e.Manner, isLate: e.Late}
 	if e.Static {
 		why.Code = Withheld
 	} else if r.state == availability.Degraded {

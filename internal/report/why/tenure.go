@@ -240,7 +240,7 @@ func (s *story) mayBeLonger(o *outage) bool {
 	wasDegraded := followsDegradation(s.allRecords(), o.from)
 	isBesideCut := s.mayFollowCut(o) || s.mayEndInCut(o) || s.endsInIsolation(o) || o.outlastsWatch
 	mayBeOlder := first.Code == Unknown && (!o.atMost || s.testsOfSilent(first.Node, span{o.from.Add(-calm), o.from}) != nil)
-	if len(o.unseen) > 0 || mayBeOlder || o.reasons[len(o.reasons)-1].outlastsWatch || s.cachedFor(o) > 0 || isBesideCut || first.row().NoticedLate || wasDegraded {
+	if len(o.unseen) > 0 || mayBeOlder || o.reasons[len(o.reasons)-1].outlastsWatch || s.cachedFor(o) > 0 || isBesideCut || first.isLate || first.row().NoticedLate || wasDegraded {
 		return true
 	}
 	if slices.ContainsFunc(during(s.timeline.events[s.alias], span{o.to, o.to}.widened(moment)), (*Event).dropsCheck) {

@@ -110,3 +110,26 @@ func TestDegradedPairLosesActiveHost(t *testing.T) {
 		n.wantHeadline(n.Hosts[1], "is DOWN for", "!up to")
 	})
 }
+
+// A firewall has refused clients since before the standbys came back. Their first tests do not date that.
+func TestFaultIsOlderThanItsTesters(t *testing.T) {
+	for size, state := range map[layout]string{pair: "degraded", trio: "down"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, plainSetup, size, true, 1)
+			defer n.Stop()
+			for _, standby := range n.Hosts[1:] {
+				n.inject(daemonStop, standby)
+			}
+			stops := n.lasting()
+			time.Sleep(time.Minute)
+			n.inject(portRefuses, n.Hosts[0])
+			time.Sleep(time.Minute)
+			for _, stop := range stops {
+				n.repair(stop)
+			}
+			time.Sleep(30 * time.Second)
+			n.wantHeadline(n.Hosts[1], "for at least")
+			wantWords(t, n.historyOn(n.Hosts[1]), "mysql-server is "+state, "for at least")
+		})
+	}
+}
