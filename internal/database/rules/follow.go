@@ -206,7 +206,7 @@ func (s *step) primaryQueried(ev TaskDone) {
 	t, from := s.AsReplica.Topology, ev.Source
 	switch {
 	case ev.Err != nil:
-		s.Wait.Why = fmt.Sprintf("%s does not answer: %v", t.Primary, ev.Err)
+		s.Wait.Why = fmt.Sprintf("cannot follow %s yet: %v", t.Primary, ev.Err)
 		s.keepServerUp()
 		return
 	case !s.isExpectedPrimary(ev):

@@ -660,7 +660,7 @@ func TestUnreachable(t *testing.T) {
 		}
 		set(false, host)
 		want("", time.Time{}, db...)
-		want("this machine has no interface for 10.9.0.100/24: correct it, or write the interface after it, such as 10.9.0.100/24 eth0, or 10.9.0.100/32 lo in a routed network",
+		want("this machine has no interface for 10.9.0.100/24: none has an address in its network. Unless that was lost, correct it, or write the interface after it, such as 10.9.0.100/24 eth0, or 10.9.0.100/32 lo in a routed network",
 			time.Now(), virtual("10.9.0.100/24"))
 		want("this machine has no interface for 10.0.0.100/24 eth7", time.Now(), virtual("10.0.0.100/24 eth7"))
 		set(false, at(2, "10.0.0.1/30"))

@@ -77,7 +77,7 @@ func (view *machineView) problem(v config.VIP) (why string, hasPlace bool) {
 			}
 		}
 		if v.Interface == "" {
-			why += ": " + v.PlacementHint()
+			why += ": none has an address in its network. Unless that was lost, " + v.PlacementHint()
 		}
 		return why, false
 	}

@@ -67,7 +67,7 @@ func Find(ctx context.Context, peers *call.Peers, host netip.Addr, alias string)
 		return database.Source{}, err
 	}
 	if source == nil {
-		return database.Source{}, fmt.Errorf("%v does not describe its server", host)
+		return database.Source{}, fmt.Errorf("the daemon on %v cannot describe its server", host)
 	}
 	return *source, nil
 }
