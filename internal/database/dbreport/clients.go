@@ -23,7 +23,7 @@ var (
 		Remedy: "The daemon completes the shutdown, and a host takes over. In a pause it does not: end the open sessions, or run: mrkmctl resume {alias}",
 	})
 	refusesLogins = Define[problem.AliasDetail](problem.Row{
-		Code: "refuses-logins", Severity: problem.Critical, Clients: problem.AllClients, NoticedLate: true,
+		Code: "refuses-logins", Severity: problem.Critical, Clients: problem.AllClients,
 		Explains: []problem.Code{unexamined.Code},
 		Title:    "the database of {alias} on {host} refuses new sessions of the daemon", Reason: "{detail}",
 		Remedy: "Open sessions may still work. " + problem.SeeServerLog + "The daemon starts a failover only if its test writes fail, too. " +
@@ -31,7 +31,7 @@ var (
 		TryMove: true,
 	})
 	locked = Define[problem.AliasDetail](problem.Row{
-		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true, NoticedLate: true,
+		Code: "database-locked", Severity: problem.Critical, Clients: problem.AllClients, Flickers: true,
 		Title: "a lock blocks clients of {alias} on {host}", Reason: "{detail}",
 		Remedy: findHolder,
 	})

@@ -15,9 +15,10 @@ import (
 // This file has the problems that a host detects by itself, with any product. compare.go has the
 // problems that need several hosts.
 
-// Define adds a row about databases to the table of problems.
+// Define adds a row about databases to the table of problems. A poll or a test finds each harm, and clients have met it before.
 func Define[A any](r problem.Row) problem.Typed[A] {
 	r.Kind = problem.KindDatabase
+	r.NoticedLate = r.Clients != problem.Harmless && !r.FromLastGood
 	return problem.Define[A](r)
 }
 
@@ -125,7 +126,7 @@ var (
 	})
 	// The test goes through the server, so only its fault can say that the disk is the cause.
 	unwritable = Define[problem.AliasDetail](problem.Row{
-		Code: "unwritable", Severity: problem.Critical, Clients: problem.AllClients, NoticedLate: true,
+		Code: "unwritable", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "test writes to the database of {alias} on {host} fail", Reason: "the primary {detail}",
 		Remedy:  "Look there at the free space and the disks, and into the log of the server.",
 		Besides: "If the fault lasts, a host that is ready takes over by itself.",

@@ -238,7 +238,7 @@ func (s *story) unproved() (all []*outage) {
 func (s *story) mayBeLonger(o *outage) bool {
 	first := o.reasons[0]
 	wasDegraded := followsDegradation(s.allRecords(), o.from)
-	isBesideCut := s.mayFollowCut(o) || s.mayEndInCut(o) || s.endsInIsolation(o) || o.outlastsWatch
+	isBesideCut := o.followsLeaseEnd() || s.mayEndInCut(o) || s.endsInIsolation(o) || o.outlastsWatch
 	mayBeOlder := first.Code == Unknown && (!o.atMost || s.testsOfSilent(first.Node, span{o.from.Add(-calm), o.from}) != nil)
 	if len(o.unseen) > 0 || mayBeOlder || o.reasons[len(o.reasons)-1].outlastsWatch || s.cachedFor(o) > 0 || isBesideCut || first.isLate || first.row().NoticedLate || wasDegraded {
 		return true
@@ -274,21 +274,10 @@ func (s *story) beginsWithWatch(o *outage) bool {
 		slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node == first.Node && isJustBefore(t.from) }))
 }
 
-// mayFollowCut reports whether a host may have been cut off before an outage. It notices only the end of its
-// lease. A host that takes over records the last heartbeat, and a daemon that was away explains a lost lease, too.
-func (s *story) mayFollowCut(o *outage) bool {
-	switch {
-	case o.reasons[0].Code != LeaseLost, o.next == nil:
-		return false
-	case o.next.seen:
-		return true
-	}
-	for host := range s.runs {
-		if !s.ran(host, span{o.from, o.from}) {
-			return false
-		}
-	}
-	return !o.next.followsSilence()
+// followsLeaseEnd reports whether only the end of a lease dates an outage. By then its host can have been cut off, or without
+// replicas for its commits, for seconds. A host that takes over from a silent one records the last heartbeat.
+func (o *outage) followsLeaseEnd() bool {
+	return o.reasons[0].Code == LeaseLost && (o.next == nil || o.next.seen || !o.next.followsSilence())
 }
 
 // restart ends the tenure of the daemon before, unless this one continues it.
