@@ -347,7 +347,8 @@ func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool 
 		served = min(served, c.changed.Sub(before.lastUp))
 	}
 	followsDoubt := before.state == availability.Degraded && c.changed.Sub(before.since) > time.Second
-	return !followsDoubt && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
+	followsOutage := before.state == availability.Down && c.state == availability.Degraded
+	return !followsDoubt && !followsOutage && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
 }
 
 // endsLongService reports whether an outage has begun at a host that had served for long enough to notice a fault.

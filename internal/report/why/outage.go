@@ -232,7 +232,7 @@ func (s *story) mayPrecedeCrash(when span) bool {
 		if !endsAlone || !untilNextSign.has(when.from) || !untilNextSign.has(when.to) || s.startedIn(t.node, span{t.to, when.to}) {
 			return false
 		}
-		return slices.ContainsFunc(t.services(t.lapses), func(by service) bool { return by.to.Equal(t.to) })
+		return !slices.ContainsFunc(t.lapses, func(l *lapse) bool { return !l.from.After(t.to) && l.to.After(t.to) })
 	})
 }
 

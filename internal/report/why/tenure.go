@@ -367,7 +367,8 @@ func (e *Event) isRecovery() bool { return e.is(journal.Healthy) && !e.dropsChec
 
 // mayBring reports whether the host may have the alias only since an event.
 func (r *replay) mayBring(e *Event) bool {
-	return e.is(journal.Started) || e.is(journal.Commanded) && e.Entry.Alias != "" || slices.Contains(e.Entry.Keys, "alias."+r.alias)
+	isOfFreeze := e.Entry.Reason == string(cause.FreezeOrder) || e.Entry.Reason == cause.FreezeOrder.End()
+	return e.is(journal.Started) || e.is(journal.Commanded) && e.Entry.Alias != "" && !isOfFreeze || slices.Contains(e.Entry.Keys, "alias."+r.alias)
 }
 
 // changedCheck returns the keys of the check that a reload has changed since it succeeded last. A

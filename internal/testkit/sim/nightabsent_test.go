@@ -133,3 +133,23 @@ func TestFaultIsOlderThanItsTesters(t *testing.T) {
 		})
 	}
 }
+
+// The only host that can be tested returns with its firewall. The time in which it is degraded continues an outage.
+func TestDegradedAfterOutage(t *testing.T) {
+	for phase := time.Duration(0); phase < time.Second; phase += 100 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, hooksSetup, pair, true, 1)
+			defer n.Stop()
+			freeze := n.inject(serviceFreeze, n.Hosts[0])
+			n.inject(portDrops, n.Hosts[0])
+			time.Sleep(15 * time.Second)
+			stop := n.inject(daemonStop, n.Hosts[0])
+			time.Sleep(time.Second)
+			n.repair(stop)
+			time.Sleep(20*time.Second + phase)
+			n.repair(freeze)
+			n.watch(6 * time.Second)
+			n.wantHeadline(n.Hosts[1], "degraded for at least")
+		})
+	}
+}

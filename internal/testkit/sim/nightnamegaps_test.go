@@ -246,3 +246,20 @@ func TestShortPowerFailureOfName(t *testing.T) {
 		})
 	}
 }
+
+// The end of a drain is the last sign of life of a host. It has served on while the other one was drained.
+func TestUndrainIsLastSignOfLife(t *testing.T) {
+	nightOfName(t, pair, func(n *night) {
+		time.Sleep(6 * time.Second)
+		n.repair(n.inject(hostDrain, n.Hosts[1]))
+		time.Sleep(time.Second)
+		drain := n.inject(hostDrain, n.Hosts[0])
+		time.Sleep(4 * time.Second)
+		off := n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(time.Second)
+		n.repair(drain)
+		n.repair(off)
+		time.Sleep(15 * time.Second)
+		n.wantHistory("perhaps an outage", "!was down")
+	})
+}
