@@ -87,7 +87,7 @@ func (v VIP) String() string {
 // full length: the kernel would treat the whole subnet as local.
 func (v VIP) PlacementHint() string {
 	addr := v.Prefix.Addr()
-	return fmt.Sprintf("correct it, or write the interface after it, such as %v eth0, or %v/%d lo in a routed network", v.Prefix, addr, addr.BitLen())
+	return fmt.Sprintf("correct the virtual IP, or write the interface after it, such as %v eth0, or %v/%d lo in a routed network", v.Prefix, addr, addr.BitLen())
 }
 
 // confirmAfter is the time from the first failure of an alias's check to the second one, unless the file has another.

@@ -521,8 +521,9 @@ func (d *dutyStep) isFree(waits bool) (why cause.Cause, free bool) {
 		switch {
 		case c.Left, d.isRelievable(c):
 		case d.isGone(c):
-			hasOutlastedSelf := why.Is(cause.Free) && c.Owner == d.Predecessor.Node // a takeover that this node gave up has the higher number
-			if c.claims() && (c.Activated == last || hasOutlastedSelf) {
+			// The latest number can be this node's own, from a takeover that it gave up after a partition.
+			wasLastActive := c.Activated == last || why.Is(cause.Free) && c.Owner == d.Predecessor.Node
+			if c.claims() && wasLastActive {
 				why = cause.Silent.By(c.Owner).After(c.Activated)
 			}
 			if c.claims() && d.now.Sub(c.Heartbeat) < 2*d.patience(c) && c.Activated > lost.Activated {

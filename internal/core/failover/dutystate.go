@@ -155,7 +155,7 @@ type DutyState struct {
 	// Resource is what package cloud has to know.
 	Resource cloud.Situation
 	// Awaits is what a takeover by this node waits for, and Predecessor the one that it would follow.
-	// They only explain a takeover, and decide none.
+	// They decide no takeover, only its cause, and so the reason that its hook gets.
 	Awaits      cause.Cause
 	Predecessor Takeover
 	// Warning is the last warning, which is not repeated.

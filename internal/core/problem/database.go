@@ -30,7 +30,7 @@ var (
 
 // ShutOut is about a primary. A client check can show that clients have another way to it.
 var ShutOut = Define[AliasDetail](Row{
-	Code: "clients-shut-out", Kind: KindDatabase, Severity: Critical, Clients: AllClients,
+	Code: "clients-shut-out", Kind: KindDatabase, Severity: Critical, Clients: AllClients, NoticedLate: true,
 	Explains: []Code{"database-mistake"}, // package dbreport has that row
 	Title:    "the database of {alias} on {host} does not listen at an address of the service", Reason: "{detail}",
 	Remedy:  "Correct the settings of the server there, and restart it.",

@@ -18,7 +18,7 @@ import (
 // Define adds a row about databases to the table of problems. A poll or a test finds each harm, and clients have met it before.
 func Define[A any](r problem.Row) problem.Typed[A] {
 	r.Kind = problem.KindDatabase
-	r.NoticedLate = r.Clients != problem.Harmless && !r.FromLastGood
+	r.NoticedLate = r.NoticedLate || r.Clients != problem.Harmless && !r.FromLastGood
 	return problem.Define[A](r)
 }
 
@@ -142,7 +142,7 @@ var (
 // Problems of the check that is configured beside a database.
 var (
 	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
-		Code: "primary-check", Severity: problem.Critical, Clients: problem.AllClients,
+		Code: "primary-check", Severity: problem.Critical, Clients: problem.AllClients, EndsLate: true,
 		Title: "the check beside the primary of {alias} fails on {host}", Reason: "{detail}",
 		Remedy:  "Repair what it tests on {host}.",
 		TryMove: true,

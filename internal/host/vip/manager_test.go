@@ -553,7 +553,7 @@ func TestFailures(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *Manager, system *machine, log *logtest.Log) {
 		run(t, m)
 		for vip, want := range map[string]string{
-			"10.1.0.100/24":      "no interface of this machine has an address in the same subnet: correct it, or write the interface",
+			"10.1.0.100/24":      "no interface of this machine has an address in the same subnet: correct the virtual IP, or write the interface",
 			"10.0.0.100/24 eth7": "no such interface: correct the name in the configuration",
 		} {
 			if err := m.Hold("db", []config.VIP{virtual(vip)}); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), vip) {
@@ -660,7 +660,7 @@ func TestUnreachable(t *testing.T) {
 		}
 		set(false, host)
 		want("", time.Time{}, db...)
-		want("this machine has no interface for 10.9.0.100/24: none has an address in its network. Unless that was lost, correct it, or write the interface after it, such as 10.9.0.100/24 eth0, or 10.9.0.100/32 lo in a routed network",
+		want("this machine has no interface for 10.9.0.100/24: none has an address in its network. Unless that was lost, correct the virtual IP, or write the interface after it, such as 10.9.0.100/24 eth0, or 10.9.0.100/32 lo in a routed network",
 			time.Now(), virtual("10.9.0.100/24"))
 		want("this machine has no interface for 10.0.0.100/24 eth7", time.Now(), virtual("10.0.0.100/24 eth7"))
 		set(false, at(2, "10.0.0.1/30"))

@@ -346,9 +346,9 @@ func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool 
 	if c.vacant { // no takeover marks the return of a name
 		served = min(served, c.changed.Sub(before.lastUp))
 	}
-	followsDoubt := before.state == availability.Degraded && c.changed.Sub(before.since) > time.Second
-	followsOutage := before.state == availability.Down && c.state == availability.Degraded
-	return !followsDoubt && !followsOutage && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
+	mayHide := before.state == availability.Degraded || before.state == availability.Down && c.state == availability.Degraded
+	followsHarm := mayHide && c.changed.Sub(before.since) > time.Second // a move is shorter
+	return !followsHarm && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
 }
 
 // endsLongService reports whether an outage has begun at a host that had served for long enough to notice a fault.

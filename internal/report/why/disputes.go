@@ -118,9 +118,12 @@ func (t *timeline) knewOfCut(host netip.Addr, when span) bool {
 	return len(during(t.provedDeaf[host], when))+len(during(t.linkReturns[host], when)) > 0
 }
 
-// wasDeaf reports whether a host that was not heard has recorded that no packet arrived there either.
-func (t *timeline) wasDeaf(r Reason) bool {
-	return len(during(t.provedDeaf[r.Node], t.unheardTime(r))) > 0
+// wasOnlyDeafHost reports whether a host that was not heard has recorded that no packet arrived there either, while its
+// witness had a network, and missed no other host. Otherwise the fault can be a whole switch.
+func (t *timeline) wasOnlyDeafHost(r Reason) bool {
+	when := t.unheardTime(r)
+	isOfThird := func(m *miss) bool { return m.by == r.Other && m.node != r.Node && m.touches(when) }
+	return len(during(t.provedDeaf[r.Node], when)) > 0 && !t.knewOfCut(r.Other, when) && !slices.ContainsFunc(t.misses, isOfThird)
 }
 
 // isOneSideOfSplit reports whether a host that others missed in a span had company.

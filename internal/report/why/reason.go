@@ -299,7 +299,7 @@ func (s *story) again(r Reason, incidentEnd time.Time) string {
 			return words[Silence].again + ". Ask again when " + s.name(r.Node) + " is back"
 		}
 	case Unheard, BothActive:
-		if s.wasDeaf(r) {
+		if s.wasOnlyDeafHost(r) {
 			return "No packet arrived at " + s.name(r.Node) + " then. It can recur until you know why: look at its cable, and at its port on the switch"
 		}
 	case ServerShutDown:

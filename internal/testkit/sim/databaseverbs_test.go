@@ -123,6 +123,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the server of HOST works", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{} })},
 
 	{"the pool of HOST dies", func(_ *databaseStory, a arguments) { a.hosts[0].Break() }},
+	{"the pool of HOST returns", func(_ *databaseStory, a arguments) { a.hosts[0].Mend() }},
 
 	{"HOST is cut off", func(s *databaseStory, a arguments) { s.heal = append(s.heal, isolate(s.Cluster, a.hosts[0])) }},
 	{"the network heals", func(s *databaseStory, _ arguments) {

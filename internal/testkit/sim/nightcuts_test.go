@@ -405,6 +405,23 @@ func TestOnlyDeafHostIsDown(t *testing.T) {
 	}
 }
 
+// No packet arrives at any host, so the cable of none is to blame.
+func TestFailedSwitchBlamesNoCable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, trio, false, 1)
+		defer n.Stop()
+		for _, h := range n.Hosts {
+			n.inject(switchFault, h)
+		}
+		time.Sleep(30 * time.Second)
+		for _, port := range n.lasting() {
+			n.repair(port)
+		}
+		time.Sleep(20 * time.Second)
+		n.wantHistory("To test the network", "!look at its cable")
+	})
+}
+
 // A standby has yielded after a split, so it has the highest number. Later it has to wait before it replaces the active host.
 func TestLateTakeoverAfterSplit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
