@@ -236,13 +236,13 @@ func TestOutageWithoutReportOfLastHost(t *testing.T) {
 	}
 }
 
-// One host has had the outage for an unknown time. Another one says that it has served since, but nobody has seen that.
+// Two hosts date an outage within a moment. One has missed the other before that, and so may clients have.
 func TestOutageAfterUnseenService(t *testing.T) {
 	const down = `facts %s {"lasting": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:%sZ", %s}]}`
 	s := newStory(t)
 	s.read("service shop web-1:inactive db-2:inactive")
 	s.read("service queue db-2:active")
-	s.read(fmt.Sprintf(down, "db-2", "00", `"or_earlier": true`))
+	s.read(fmt.Sprintf(down, "db-2", "29.8", `"or_earlier": true`))
 	s.read(fmt.Sprintf(down, "web-1", "30", `"after_service": true`))
 	s.outcome()
 	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for at least 30 s" {
