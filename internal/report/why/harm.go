@@ -148,7 +148,7 @@ func (t *timeline) harmIncident(g *harmGroup, troubles []*trouble) *Incident {
 		periods = append(periods, periodOf(r.subject, r.state, when))
 		if !told[r.event] {
 			told[r.event], lines = true, append(lines, r.line())
-			in.add(g.reasonOf(r))
+			in.add(t.withListenersOf(r, g.reasonOf(r))...)
 			in.add(t.failuresBehind(r)...)
 		}
 	}

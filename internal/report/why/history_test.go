@@ -52,3 +52,13 @@ func TestLineCountsCauses(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Repeats can differ in their details, so a line does not give the first cause for that of all.
+func TestLineOfRepeats(t *testing.T) {
+	var b strings.Builder
+	repeats := Incident{Title: "front is down again: 2 times", Times: 2, Causes: []string{"port 8000 refuses"}}
+	writeIncidents(&b, []Incident{repeats}, func(time.Time) string { return "03:10" })
+	if got := b.String(); got != "  03:10  front is down again: 2 times: first, port 8000 refuses\n" {
+		t.Error(got)
+	}
+}

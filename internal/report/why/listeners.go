@@ -13,13 +13,13 @@ import (
 
 // This file finds the listeners behind a failed client check. The state of a service records only what its testers saw.
 
-// listenersBehind returns the harms of the listeners that the client check tested at the host of a reason, in its time.
-func (s *story) listenersBehind(r Reason, o *outage) (all []*record) {
+// listenersBehind returns the harms of the listeners that the client check of an alias tested at the host of a reason, in a span.
+func (t *timeline) listenersBehind(alias string, r Reason, when span) (all []*record) {
 	if !slices.Contains(problem.OfClientChecks, problem.Code(r.problem)) {
 		return nil
 	}
-	for _, harm := range s.testedHarms[s.alias] {
-		if harm.event.Node == r.Node && harm.isHarm() && harm.touches(r.extent().within(o.span)) {
+	for _, harm := range t.testedHarms[alias] {
+		if harm.event.Node == r.Node && harm.isHarm() && harm.touches(when) {
 			all = append(all, harm)
 		}
 	}
@@ -34,7 +34,7 @@ const listenerLags = 5*time.Second + lookDelay
 func (s *story) withListeners(o *outage, reasons []Reason) (all []Reason, harms []*record) {
 	for _, r := range reasons {
 		var later []Reason
-		for _, harm := range s.listenersBehind(r, o) {
+		for _, harm := range s.listenersBehind(s.alias, r, r.extent().within(o.span)) {
 			why, noticed := harm.reason(), harm.widened(firstTest+lookDelay).within(o.span)
 			why.Code, why.Time, why.until = Unserved, noticed.from, noticed.to
 			harm.told, harms = true, append(harms, harm)
@@ -47,6 +47,19 @@ func (s *story) withListeners(o *outage, reasons []Reason) (all []Reason, harms 
 		all = append(append(all, r), later...)
 	}
 	return all, harms
+}
+
+// withListenersOf is [story.withListeners] for the reason of a record, which can be that of a degraded service.
+func (t *timeline) withListenersOf(r *record, why Reason) []Reason {
+	var before, later []Reason
+	for _, harm := range t.listenersBehind(r.subject.Name, why, r.span) {
+		if harm.from.Sub(r.from) > listenerLags {
+			later = append(later, harm.reason())
+		} else {
+			before = append(before, harm.reason())
+		}
+	}
+	return slices.Concat(before, []Reason{why}, later)
 }
 
 // mentionDeparture adds to the incident of a listener the last host that has left just before it lost its backends.

@@ -8,6 +8,7 @@ import (
 
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
 )
 
@@ -32,12 +33,21 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 	if o.reasons[0].Code == Unserved && !wantsFailover && !s.dutiless { // the host passed its check, so no other one was to take over
 		return false
 	}
-	if o.next == nil || o.next.node == o.reasons[0].Node || o.hasFailedCheckOn(o.next.node) || s.dutiless {
+	if o.next == nil || o.next.node == o.reasons[0].Node || o.hasFailedCheckOn(o.next.node) || s.dutiless || s.endsWithReturn(o) {
 		return true
 	}
 	absence, _ := s.absenceOf(o.next.node, o, s.middle(o))
 	return absence != "" || s.wasHeldDuring(o.next.node, o) || s.hasCutAt(o.next.node, s.middle(o)) || slices.ContainsFunc(delays, func(r Reason) bool {
 		return r.Code == waitOrder || r.Code == waitHealth || r.Code == Code(cause.WaitObstacle.Code)
+	})
+}
+
+// endsWithReturn reports whether a long outage of an exclusive service has ended just after a candidate came back.
+// The next host can have needed its vote, or its data.
+func (s *story) endsWithReturn(o *outage) bool {
+	return s.service.IsExclusive() && o.length(s.now) > 2*slowTakeover && slices.ContainsFunc(s.service.Candidates, func(c roster.Candidate) bool {
+		absence, _ := s.absenceOf(c.Address, o, s.middle(o))
+		return absence != "" && s.startedIn(c.Address, span{o.to.Add(-slowTakeover), o.to})
 	})
 }
 

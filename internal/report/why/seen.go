@@ -104,7 +104,8 @@ func (s *story) assumeServing(c roster.Candidate) {
 // seesSince returns from when on a record says something about a host. A witness that was cut off itself dates its record back into that time.
 func (s *story) seesSince(r *record, host netip.Addr) time.Time {
 	missed := s.silenceAt(path{r.event.Node, host}, r.from)
-	if missed == nil || s.cuts(r.event.Node, span{r.from, r.from}.widened(estimateLags)) == nil {
+	around := span{r.from, r.from}.widened(estimateLags)
+	if missed == nil || s.cuts(r.event.Node, around) == nil && s.isolations(r.event.Node, around) == nil {
 		return r.from
 	}
 	return missed.to

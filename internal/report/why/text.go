@@ -97,7 +97,7 @@ func writeIncidents(b *strings.Builder, all []Incident, clock func(time.Time) st
 	for _, in := range all {
 		fmt.Fprintf(b, "  %s  %s", clock(in.Begin), in.Title)
 		switch {
-		case len(in.Causes) > 1 && in.Times > 1: // the others can have had the same cause
+		case len(in.Causes) > 0 && in.Times > 1: // the others can have had the same cause, or differ in its details
 			b.WriteString(": first, " + in.Causes[0])
 		case len(in.Causes) > 0:
 			b.WriteString(": " + causesInLine(in))

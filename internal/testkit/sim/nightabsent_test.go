@@ -153,3 +153,20 @@ func TestDegradedAfterOutage(t *testing.T) {
 		})
 	}
 }
+
+// The new primary hangs, and is replaced only when the former one is back.
+func TestOutageEndsWithReturnOfHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, databaseSetup, trio, false, 1)
+		defer n.Stop()
+		off := n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(4 * time.Second)
+		hang := n.inject(serverHang, n.Hosts[1])
+		time.Sleep(25 * time.Second)
+		n.repair(off)
+		time.Sleep(8 * time.Second)
+		n.repair(hang)
+		time.Sleep(30 * time.Second)
+		n.wantHistory("no failover to server-01")
+	})
+}

@@ -263,3 +263,20 @@ func TestUndrainIsLastSignOfLife(t *testing.T) {
 		n.wantHistory("perhaps an outage", "!was down")
 	})
 }
+
+// A host that was cut off alone has found that nobody served. Later, the journal of the one that did is missing.
+func TestIsolatedWitnessOfName(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		crash := n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(25 * time.Second)
+		cut := n.inject(cableLoss, n.Hosts[1])
+		time.Sleep(12 * time.Second)
+		n.repair(crash)
+		time.Sleep(7 * time.Second)
+		n.repair(cut)
+		time.Sleep(3 * time.Second)
+		n.inject(cableLoss, n.Hosts[0])
+		time.Sleep(24 * time.Second)
+		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "!was down")
+	})
+}
