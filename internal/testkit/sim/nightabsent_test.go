@@ -160,7 +160,7 @@ func TestOutageEndsWithReturnOfHost(t *testing.T) {
 		n := newNight(t, databaseSetup, trio, false, 1)
 		defer n.Stop()
 		off := n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(4 * time.Second)
+		time.Sleep(3800 * time.Millisecond)
 		hang := n.inject(serverHang, n.Hosts[1])
 		time.Sleep(25 * time.Second)
 		n.repair(off)
