@@ -19,7 +19,7 @@ var (
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "the client-check of {alias} fails at {host}", Reason: "{detail}",
 		Remedy: "Look whether the service hangs or does not listen at the tested address, at its log, at the firewall of {host}, at the route there, and for another machine with that address. " +
-			"If clients still get through, look for a rule against the standbys, as by fail2ban. A client-check causes no failover.",
+			"mrkmctl doctor tests the network, also with large packets. If clients still get through, look for a rule against the standbys, as by fail2ban. A client-check causes no failover.",
 		TryMove: true,
 	})
 	PartlyUnreached = Define[Tests](Row{
