@@ -347,7 +347,7 @@ func (s *States) sawBeginning(c change, before noted, datesFromEvent bool) bool 
 		served = min(served, c.changed.Sub(before.lastUp))
 	}
 	mayHide := before.state == availability.Degraded || before.state == availability.Down && c.state == availability.Degraded
-	followsHarm := mayHide && c.changed.Sub(before.since) > time.Second // a move is shorter
+	followsHarm := mayHide && c.changed.Sub(before.since) > time.Second
 	return !followsHarm && (served >= noticing || datesFromEvent && served >= availability.FirstLook)
 }
 

@@ -119,10 +119,12 @@ func (t *timeline) knewOfCut(host netip.Addr, when span) bool {
 }
 
 // wasOnlyDeafHost reports whether a host that was not heard has recorded that no packet arrived there either, while its
-// witness had a network, and missed no other host. Otherwise the fault can be a whole switch.
+// witness had a network, and lost no other host with it. Otherwise the fault can be a whole switch.
 func (t *timeline) wasOnlyDeafHost(r Reason) bool {
 	when := t.unheardTime(r)
-	isOfThird := func(m *miss) bool { return m.by == r.Other && m.node != r.Node && m.touches(when) }
+	isOfThird := func(m *miss) bool {
+		return m.by == r.Other && m.node != r.Node && !m.heard && m.touches(when) && m.from.Sub(when.from).Abs() < calm
+	}
 	return len(during(t.provedDeaf[r.Node], when)) > 0 && !t.knewOfCut(r.Other, when) && !slices.ContainsFunc(t.misses, isOfThird)
 }
 

@@ -49,17 +49,19 @@ func (s *story) withListeners(o *outage, reasons []Reason) (all []Reason, harms 
 	return all, harms
 }
 
-// withListenersOf is [story.withListeners] for the reason of a record, which can be that of a degraded service.
+// withListenersOf returns the reason of a degraded service with the harms of the listeners behind it. Those that began with it go first.
 func (t *timeline) withListenersOf(r *record, why Reason) []Reason {
-	var before, later []Reason
+	var first, others []Reason
 	for _, harm := range t.listenersBehind(r.subject.Name, why, r.span) {
-		if harm.from.Sub(r.from) > listenerLags {
-			later = append(later, harm.reason())
+		behind := harm.reason()
+		behind.again = "" // the listener has an incident of its own, which can last longer
+		if harm.from.Sub(r.from).Abs() <= listenerLags {
+			first = append(first, behind)
 		} else {
-			before = append(before, harm.reason())
+			others = append(others, behind)
 		}
 	}
-	return slices.Concat(before, []Reason{why}, later)
+	return slices.Concat(first, []Reason{why}, others)
 }
 
 // mentionDeparture adds to the incident of a listener the last host that has left just before it lost its backends.

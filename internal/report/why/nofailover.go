@@ -42,12 +42,13 @@ func (s *story) isStranded(o *outage, delays []Reason) bool {
 	})
 }
 
-// endsWithReturn reports whether a long outage of an exclusive service has ended just after a candidate came back.
-// The next host can have needed its vote, or its data.
+// endsWithReturn reports whether a long outage of an exclusive service has ended with a takeover just after the daemon
+// of a candidate had started. The next host can have needed its vote, or its data.
 func (s *story) endsWithReturn(o *outage) bool {
+	justBefore := span{o.next.began().Add(-slowTakeover), o.next.began()}
 	return s.service.IsExclusive() && o.length(s.now) > 2*slowTakeover && slices.ContainsFunc(s.service.Candidates, func(c roster.Candidate) bool {
 		absence, _ := s.absenceOf(c.Address, o, s.middle(o))
-		return absence != "" && s.startedIn(c.Address, span{o.to.Add(-slowTakeover), o.to})
+		return absence != "" && s.startedIn(c.Address, justBefore)
 	})
 }
 

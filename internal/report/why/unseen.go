@@ -98,8 +98,8 @@ func (o *outage) endIfServedAgain() {
 	}
 }
 
-// reachedOthersUntil returns until when a host may have served although another one did not hear it. A third one got the news of its
-// release well before that silence ended, and no two hosts agree on it: only one path was broken.
+// reachedOthersUntil returns until when a host may have served although another one did not hear it. No two hosts agree on that silence,
+// and a third one got the news of its release well before the end, or its heartbeats all the time: only one path was broken.
 func (s *story) reachedOthersUntil(r Reason, silent span) time.Time {
 	missed := last(s.silencesOf(r.Node, silent), func(m *miss) bool { return m.by == r.Other })
 	if missed == nil || s.cuts(r.Node, silent) != nil {
@@ -110,7 +110,23 @@ func (s *story) reachedOthersUntil(r Reason, silent span) time.Time {
 			return earliest(e.Time, silent.to)
 		}
 	}
+	if s.wasHeardByThird(missed) {
+		return silent.to
+	}
 	return silent.from
+}
+
+// wasHeardByThird reports whether only one host has had a silence, and another candidate would have recorded it, too:
+// that one ran until the end, and saw the takeover.
+func (s *story) wasHeardByThird(m *miss) bool {
+	isOfOther := func(o *miss) bool { return o.by != m.by }
+	if m.lasts() || m.length(s.now) < unnoticed || slices.ContainsFunc(s.missesOf(m.node, m.span), isOfOther) {
+		return false
+	}
+	return slices.ContainsFunc(during(s.events, m.span), func(e *Event) bool {
+		sawTakeover := e.is(journal.Seen) && e.Entry.Peer == m.by && e.Entry.Status == string(journal.Active)
+		return sawTakeover && e.Node != m.node && s.ran(e.Node, span{m.from.Add(-calm), m.to.Add(moment)})
+	})
 }
 
 // addressKeptUntil returns until when a silent host answered for the virtual IP, as the next host has found.

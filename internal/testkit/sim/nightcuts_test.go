@@ -405,6 +405,21 @@ func TestOnlyDeafHostIsDown(t *testing.T) {
 	}
 }
 
+// A host that has been off for long says nothing about the switch.
+func TestCableIsBlamedBesideAbsentHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, false, 1)
+		defer n.Stop()
+		n.inject(powerLoss, n.Hosts[3])
+		time.Sleep(time.Minute)
+		cut := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(20 * time.Second)
+		n.repair(cut)
+		time.Sleep(20 * time.Second)
+		n.wantHistory("No packet arrived at server-01")
+	})
+}
+
 // No packet arrives at any host, so the cable of none is to blame.
 func TestFailedSwitchBlamesNoCable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

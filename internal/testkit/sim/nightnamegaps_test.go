@@ -277,6 +277,6 @@ func TestIsolatedWitnessOfName(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		n.inject(cableLoss, n.Hosts[0])
 		time.Sleep(24 * time.Second)
-		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "!was down for")
+		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "perhaps an outage: see below", "!was down for", "!times, for")
 	})
 }
