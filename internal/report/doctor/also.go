@@ -30,6 +30,8 @@ func (a Assessment) possibleCauses(causes []Finding, began time.Time) (all []Fin
 				return sharesHost
 			case f.isNeededBy(cause): // one host stands for all with that cause
 				return f.Host == cause.Host
+			case f.Code == problem.NoBackend.Code && cause.Code == problem.CheckFails.Code: // the check can use that listener, too
+				return sharesHost && a.isOfTestedListener(f, cause)
 			case isExplained:
 				return false
 			case f.Code == problem.CheckFails.Code: // on any host: that may be why the service has left it
@@ -59,14 +61,18 @@ func (f Finding) isNeededBy(cause Finding) bool {
 	return failsAtDNS && f.Code == problem.NoDNS.Code
 }
 
-// isWarningBeside reports whether a fault of a listener or a database has begun together with the failure of its client check.
-func (a Assessment) isWarningBeside(f, check Finding) bool {
-	isTestedAt := func(host netip.Addr) bool {
+// isOfTestedListener reports whether a finding is about a listener that the client check of a service tests, on a host where a check of it fails.
+func (a Assessment) isOfTestedListener(f, check Finding) bool {
+	return slices.ContainsFunc(check.hosts, func(host netip.Addr) bool {
 		return slices.ContainsFunc(a.Member(host).Facts.Listeners, func(l Listener) bool {
 			return f.IsOfListener(l.Name) && slices.Contains(l.TestedBy, check.Alias)
 		})
-	}
+	})
+}
+
+// isWarningBeside reports whether a fault of a listener or a database has begun together with the failure of its client check.
+func (a Assessment) isWarningBeside(f, check Finding) bool {
 	isOfServer := f.Kind == problem.KindListener || f.Kind == problem.KindDatabase
-	isOfService := f.Alias == check.Alias || slices.ContainsFunc(check.hosts, isTestedAt)
+	isOfService := f.Alias == check.Alias || a.isOfTestedListener(f, check)
 	return isOfServer && isOfService && f.Severity() >= problem.Warning && f.Since.Sub(check.Since).Abs() <= noticedTogether
 }

@@ -79,3 +79,18 @@ func TestLastBackend(t *testing.T) {
 		}
 	}
 }
+
+// The check of a balancer can lead through its own listener.
+func TestListenerBehindFailedCheck(t *testing.T) {
+	for testedBy, isNamed := range map[string]bool{"shop": true, "queue": false} {
+		s := newStory(t)
+		s.read("service shop web-1:unhealthy")
+		s.read("raise web-1 check-fails alias=shop since=03:29:00")
+		s.failListener("front", testedBy, "")
+		s.outcome()
+		text := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
+		if !strings.Contains(text, "Cause: the check of shop fails") || strings.Contains(text, "Also: the listener front") != isNamed {
+			t.Errorf("tested by %s:\n%s", testedBy, text)
+		}
+	}
+}

@@ -246,7 +246,7 @@ func (s *story) mayBeLonger(o *outage) bool {
 	if slices.ContainsFunc(during(s.timeline.events[s.alias], span{o.to, o.to}.widened(moment)), (*Event).dropsCheck) {
 		return true
 	}
-	return s.endsWithoutRecovery(o) || s.beginsWithWatch(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
+	return s.endsWithoutRecovery(o) || s.beginsWithWatch(o) || s.isDatedByNewDaemon(o) || s.lacksBeginning(o) || s.endsUntested(o) || s.failsAgainSoon(o) || slices.ContainsFunc(s.tenures, func(t *tenure) bool {
 		return s.isUnwatchedBeside(t, o) || s.followsUnrecorded(o, t) || slices.ContainsFunc(t.doubts, func(d *lapse) bool { return o.touches(d.within(t.span)) })
 	})
 }
@@ -272,6 +272,12 @@ func (s *story) beginsWithWatch(o *outage) bool {
 	isJustBefore := func(t time.Time) bool { return span{t, t.Add(firstFailure)}.has(o.from) }
 	return first.isClientError() && (slices.ContainsFunc(s.runs[first.Node], func(r *run) bool { return isJustBefore(r.from) }) ||
 		slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node == first.Node && isJustBefore(t.from) }))
+}
+
+// isDatedByNewDaemon reports whether the daemon that has replaced a silent host started just before that silence.
+// It may have had no heartbeat of that host, and gossip dates a loss late.
+func (s *story) isDatedByNewDaemon(o *outage) bool {
+	return o.reasons[0].Code == Silence && o.next != nil && o.next.followsSilence() && s.startedIn(o.next.node, span{o.from.Add(-estimateLags), o.from})
 }
 
 // followsLeaseEnd reports whether only the end of a lease dates an outage. By then its host can have been cut off, or without

@@ -38,7 +38,10 @@ func (s *story) mayBeShorter(o *outage) bool {
 		}
 		return r.problem == string(problem.StillUnreached.Code) || r.problem == string(problem.TestedListenerDown.Code)
 	}
-	return o.atMost || slices.ContainsFunc(o.reasons, isPresumed) || s.unrecordedHosts(o) != nil
+	diedAfterTakeover := func(t *tenure) bool { // that takeover can be its last sign of life
+		return t != o.next && t.active != nil && o.has(t.active.Time) && t.end.Code == Crashed
+	}
+	return o.atMost || slices.ContainsFunc(o.reasons, isPresumed) || slices.ContainsFunc(s.tenures, diedAfterTakeover) || s.unrecordedHosts(o) != nil
 }
 
 // isUnwatchedBeside reports whether a host with a journal had the service just before or after an outage, and nobody saw what its clients got.

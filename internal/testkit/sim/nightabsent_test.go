@@ -170,3 +170,20 @@ func TestOutageEndsWithReturnOfHost(t *testing.T) {
 		n.wantHistory("no failover to server-01")
 	})
 }
+
+// The only standby takes over, serves for some seconds, and loses its power, too. No candidate has seen for how long.
+func TestSuccessorDiesUnseen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pairInRooms, false, 1)
+		defer n.Stop()
+		first := n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(6 * time.Second)
+		second := n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(4 * time.Second)
+		n.repair(first)
+		time.Sleep(15 * time.Second)
+		n.repair(second)
+		time.Sleep(20 * time.Second)
+		n.wantHistory("was down")
+	})
+}
