@@ -102,7 +102,7 @@ var (
 	NoTester = Define[Tests](Row{
 		Code: "no-tester", Kind: KindConfiguration, Severity: Info, After: time.Minute,
 		Title: "no host runs the client-check of {alias}", Reason: "{detail}",
-		Remedy: "A tester needs client-check in its own file, what that reads, such as a certificate, and an interface and a route for the virtual IPs. It must not have any of them itself, as on lo. " +
+		Remedy: "A tester needs client-check in its own file, what that reads, such as a certificate, and an interface, a route and a free local port for the virtual IPs. It must not have any of them itself, as on lo. " +
 			"Correct that on {peers}, or remove the key on {host}.",
 	})
 )

@@ -66,7 +66,7 @@ func RealProbe(cfg func() *config.Config) Probe {
 		if isSilence(err) && vip.LacksRoute(at.Addr()) {
 			return cutOffError(fmt.Sprintf("this machine has no route to %v", at.Addr()))
 		}
-		if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		if isSilence(err) && errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return cutOffError("this machine has no free local port, or no address, for a connection")
 		}
 		return err

@@ -61,7 +61,7 @@ func (f Finding) isNeededBy(cause Finding) bool {
 	return failsAtDNS && f.Code == problem.NoDNS.Code
 }
 
-// isOfTestedListener reports whether a finding is about a listener that the client check of a service tests, on a host where a check of it fails.
+// isOfTestedListener reports whether a finding is about a listener that the client check of a service tests, on a host where a check of that service fails.
 func (a Assessment) isOfTestedListener(f, check Finding) bool {
 	return slices.ContainsFunc(check.hosts, func(host netip.Addr) bool {
 		return slices.ContainsFunc(a.Member(host).Facts.Listeners, func(l Listener) bool {

@@ -113,22 +113,25 @@ func (s *story) reachedOthersUntil(r Reason, silent span) time.Time {
 			return earliest(e.Time, silent.to)
 		}
 	}
-	if s.wasHeardByThird(missed) {
-		return silent.to
+	isOfSilent := func(t *tenure) bool { return t.node == r.Node && t.has(silent.from) }
+	if t := last(s.tenures, isOfSilent); t != nil && s.wasHeardByThird(missed) {
+		return earliest(t.to, silent.to)
 	}
 	return silent.from
 }
 
-// wasHeardByThird reports whether only one host has had a silence, and another candidate would have recorded it, too:
-// that one ran until the end, and saw the takeover.
+// wasHeardByThird reports whether only one host has missed another, although a third candidate would have recorded that, too:
+// it ran without a standstill, and saw the takeover. A shorter silence can be just too short for its record.
 func (s *story) wasHeardByThird(m *miss) bool {
-	isOfOther := func(o *miss) bool { return o.by != m.by }
-	if m.lasts() || m.length(s.now) < unnoticed || slices.ContainsFunc(s.missesOf(m.node, m.span), isOfOther) {
+	isByOther := func(o *miss) bool { return o.by != m.by }
+	all := slices.Concat(s.missesOf(m.node, m.span), s.silencesOf(m.node, m.span))
+	if m.lasts() || m.length(s.now) < unnoticed || slices.ContainsFunc(all, isByOther) {
 		return false
 	}
 	return slices.ContainsFunc(during(s.events, m.span), func(e *Event) bool {
 		sawTakeover := e.is(journal.Seen) && e.Entry.Peer == m.by && e.Entry.Status == string(journal.Active)
-		return sawTakeover && e.Node != m.node && s.ran(e.Node, span{m.from.Add(-calm), m.to.Add(moment)})
+		stoodStill := slices.ContainsFunc(s.standstills[e.Node], func(still standstill) bool { return still.touches(m.span) })
+		return sawTakeover && e.Node != m.node && !stoodStill && s.ran(e.Node, span{m.from.Add(-calm), m.to.Add(moment)})
 	})
 }
 

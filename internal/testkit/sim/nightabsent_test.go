@@ -184,6 +184,6 @@ func TestSuccessorDiesUnseen(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		n.repair(second)
 		time.Sleep(20 * time.Second)
-		n.wantHistory("was down")
+		n.wantHistory("was down for up to")
 	})
 }
