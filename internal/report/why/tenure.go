@@ -277,7 +277,11 @@ func (s *story) beginsWithWatch(o *outage) bool {
 // isDatedByNewDaemon reports whether the daemon that has replaced a silent host started just before that silence.
 // It may have had no heartbeat of that host, and gossip dates a loss late.
 func (s *story) isDatedByNewDaemon(o *outage) bool {
-	return o.reasons[0].Code == Silence && o.next != nil && o.next.followsSilence() && s.startedIn(o.next.node, span{o.from.Add(-estimateLags), o.from})
+	if o.reasons[0].Code != Silence || o.next == nil || !o.next.followsSilence() {
+		return false
+	}
+	isByGossip := o.next.took.began().Sub(o.from) > moment // otherwise its last heartbeat dates it
+	return isByGossip && s.startedIn(o.next.node, span{o.from.Add(-estimateLags), o.from})
 }
 
 // followsLeaseEnd reports whether only the end of a lease dates an outage. By then its host can have been cut off, or without
