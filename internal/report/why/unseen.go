@@ -121,7 +121,7 @@ func (s *story) reachedOthersUntil(r Reason, silent span) time.Time {
 }
 
 // wasHeardByThird reports whether only one host has missed another, although a third candidate would have recorded that, too:
-// it ran without a standstill, and saw the takeover. A shorter silence can be just too short for its record.
+// it ran without a standstill, and saw the takeover. It can fail to record a silence of less than [unnoticed].
 func (s *story) wasHeardByThird(m *miss) bool {
 	isByOther := func(o *miss) bool { return o.by != m.by }
 	all := slices.Concat(s.missesOf(m.node, m.span), s.silencesOf(m.node, m.span))
