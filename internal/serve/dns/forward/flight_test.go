@@ -258,11 +258,11 @@ func TestAllDown(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		if len(at) > 16 || len(at) < 8 {
+		if len(at) > 42 || len(at) < 38 { // each of the two, once a second
 			t.Errorf("queried after %v", at)
 		}
 		h.change(2, responds(dns.RcodeSuccess))
-		time.Sleep(maxPause)
+		time.Sleep(time.Second)
 		if code, took := h.ask("example.org."); code != "NOERROR" {
 			t.Errorf("when one is back: %s after %v", code, took)
 		}

@@ -35,9 +35,9 @@ const (
 	// lateTime is the mean response time above which an upstream does not count as up. People notice it.
 	lateTime = time.Second
 
-	// The bounds of the pause between two queries to an upstream when all of a group are down.
+	// The bounds of the pause between two queries to an upstream when all of a group are down. Clients wait as long after its repair.
 	minPause = 500 * time.Millisecond
-	maxPause = 4 * time.Second
+	maxPause = time.Second
 )
 
 // condition is how well an upstream works. Lower ones are queried first.
