@@ -17,6 +17,7 @@ type Clients struct {
 	// statements, which may have worked for most of that time.
 	Waiting     int
 	LongestWait time.Duration
+	Errors      ErrorCount
 }
 
 // severalClients are more than a migration or a nightly job on a quiet server.
@@ -68,6 +69,8 @@ type Congestion struct {
 	brief    streak // the log grows, and no client has waited noticeably
 
 	unacknowledged streak // commits wait, and no replica has acknowledged one since the poll before
+
+	errors errorSeries
 }
 
 // streak is since when each poll has found something; zero: the latest one has not.
@@ -108,6 +111,7 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	if c.showsCommit(s) {
 		c.committedAt = now
 	}
+	c.errors = c.errors.after(s.Clients.Errors, s.Writable && c.hasCommitted(s), now)
 	clients, isFull := s.Clients, s.Clients.Full != ""
 	c.Clients = clients
 	c.unacknowledged = c.unacknowledged.after(s.PendingAcks != "" && s.PendingAcks == c.pendingAcks, c.polledAt)

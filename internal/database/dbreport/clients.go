@@ -40,6 +40,11 @@ var (
 		Title: "a lock delays some clients of {alias} on {host}", Reason: "{detail}",
 		Remedy: findHolder,
 	})
+	failsWriters = Define[problem.AliasDetail](problem.Row{
+		Code: "writers-fail", Severity: problem.Warning, Clients: problem.SomeClients, NoticedLate: true,
+		Title: "clients of {alias} on {host} no longer write, and get errors", Reason: "{detail}",
+		Remedy: "Look for a changed password, permission or table. The application has the errors, and so may the log of the server, or ACL LOG of Redis.",
+	})
 )
 
 // LockCodes are those of the rows above. A product that knows more about a lock has a row that explains them.
@@ -77,6 +82,7 @@ type Lock struct {
 func (x *Examination) AddCongestion(c database.Congestion, holder Holder) {
 	x.Crowded = c.Refusal
 	x.Refusals = c.Refusals()
+	x.ClientErrors = c.Errors()
 	if waits := c.LockWaits(); waits.Lasts() {
 		x.Locked = holder.AllTables
 		x.LockWaits = LockWaits{
@@ -102,6 +108,14 @@ func (h Host) clientProblems(alias string) List {
 	case len(d.Confirming) == 0:
 		return slices.Concat(all, x.refusalProblems(d.Read))
 	}
+	return all
+}
+
+// errorProblems returns the errors of clients, unless one of the known problems already says why they fail.
+func (h Host) errorProblems(alias string, known List) (all List) {
+	errors := h.Examined.ClientErrors
+	isExplained := slices.ContainsFunc(known, func(p problem.Problem) bool { return p.Alias == alias && p.Harm() != problem.Harmless })
+	all.Add(!errors.Since.IsZero() && !isExplained, failsWriters.With(problem.AliasDetail{Alias: alias, Detail: errors.What, Since: errors.Since}))
 	return all
 }
 

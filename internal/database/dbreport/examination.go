@@ -79,6 +79,8 @@ type Examination struct {
 	// LockWaits are the clients that wait for a lock. Locked is set, too, if that is a lock on all tables.
 	LockWaits LockWaits `json:"lock_waits,omitzero"`
 	Locked    *Lock     `json:"locked,omitempty"`
+	// ClientErrors are those that the server has counted.
+	ClientErrors database.ClientErrors `json:"client_errors,omitzero"`
 	// MistakeText is Mistake as a sentence. Earlier releases send and read only this.
 	MistakeText string `json:"mistake,omitempty"`
 	// ErrorFaults are the faults behind Error.

@@ -276,7 +276,8 @@ const BlockedCode problem.Code = "blocked"
 
 // Problems returns the problems that a host detects by itself.
 func Problems(alias string, h Host) []problem.Problem {
-	return slices.Concat(h.roleProblems(alias), h.lostPrimary(alias), h.clientProblems(alias), h.examinationProblems(alias))
+	known := slices.Concat(h.roleProblems(alias), h.lostPrimary(alias), h.clientProblems(alias), h.examinationProblems(alias))
+	return append(known, h.errorProblems(alias, known)...)
 }
 
 // lostPrimary returns the problem of a host that publishes that it serves, and has no working primary.

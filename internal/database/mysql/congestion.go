@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/database/dbreport"
 )
 
-// This file finds out whether clients are refused, or wait for a lock.
+// This file finds out whether clients are refused, get errors, or wait for a lock.
 
 // isClient is [serverThread.isClient] as a condition about information_schema.processlist.
 const isClient = `id <> connection_id() AND command NOT LIKE 'Binlog Dump%'
@@ -83,7 +83,7 @@ func (c *session) readClients(ctx context.Context, pollID string) (database.Clie
 	if err != nil {
 		return database.Clients{}, err
 	}
-	clients := database.Clients{Connected: len(threads)}
+	clients := database.Clients{Connected: len(threads), Errors: c.countDenials(ctx)}
 	for _, t := range threads {
 		if t.command != "sleep" || t.age < time.Second {
 			clients.Active++
@@ -99,6 +99,22 @@ func (c *session) readClients(ctx context.Context, pollID string) (database.Clie
 		clients.Full = describeExhaustion(threads, limit)
 	}
 	return clients, err
+}
+
+// These queries count what the server has denied for a wrong password, a locked account, or a missing privilege.
+const (
+	denialsOfMariaDB = "SHOW GLOBAL STATUS LIKE 'Access_denied_errors'"
+	denialsOfMySQL   = `SELECT sum(sum_error_raised) FROM performance_schema.events_errors_summary_global_by_error
+ WHERE error_number IN (1044, 1045, 1142, 1143, 1227, 1370, 3118)`
+)
+
+// countDenials returns no count if the server has none, as MySQL without its performance schema.
+func (c *session) countDenials(ctx context.Context) database.ErrorCount {
+	total, err := c.value(ctx, c.either(denialsOfMariaDB, denialsOfMySQL))
+	if err != nil || total == "" {
+		return database.ErrorCount{}
+	}
+	return database.ErrorCount{Total: number(total), What: "logins or statements are denied"}
 }
 
 // rowWaits returns the IDs of the connections that wait for a row, which only InnoDB knows. Its list is

@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/database/dbreport"
 )
 
-// This file finds out whether clients are refused, or wait for a lock.
+// This file finds out whether clients are refused, get errors, or wait for a lock.
 
 // waitsForLock leaves out the waits that clients ask for: advisory locks, and the wait of CREATE INDEX
 // CONCURRENTLY for older transactions. The lock for extending a table is the server's own.
@@ -18,6 +18,7 @@ const waitsForLock = `(wait_event_type = 'Lock' AND wait_event NOT IN ('advisory
 
 // clientsQuery is part of each poll, so it must read nothing that can be slower than the status:
 // that reads pg_stat_activity, too. reserved counts the connections that only administrators get.
+// Before version 15, the statistics with the rollbacks come from another process, which can take seconds.
 const clientsQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_addr), 'the host itself') AS client,
   state = 'active' OR state_change > now() - interval '1 s' AS active, ` + waitsForLock + ` AS waits, state_change
   FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid())
@@ -25,6 +26,7 @@ const clientsQuery = `WITH clients AS MATERIALIZED (SELECT coalesce(host(client_
   'seconds', extract(epoch FROM now() - min(state_change) FILTER (WHERE waits)),
   'limit', current_setting('max_connections')::int,
   'reserved', current_setting('superuser_reserved_connections')::int + coalesce(current_setting('reserved_connections', true), '0')::int,
+  'rollbacks', CASE WHEN current_setting('server_version_num')::int >= 150000 THEN (SELECT sum(pg_stat_get_db_xact_rollback(oid)) FROM pg_database) END,
   'busiest', (SELECT concat(count(*), ' of them from ', client) FROM clients GROUP BY client ORDER BY count(*) DESC LIMIT 1))::text
  FROM clients`
 
@@ -35,6 +37,7 @@ func (c *session) readClients(ctx context.Context) (database.Clients, error) {
 		Limit, Reserved            int
 		Seconds                    float64
 		Busiest                    string
+		Rollbacks                  *uint64
 	}
 	if err := c.decode(ctx, clientsQuery, &counts); err != nil {
 		return database.Clients{}, err
@@ -48,6 +51,9 @@ func (c *session) readClients(ctx context.Context) (database.Clients, error) {
 		Waiting:     counts.Waiting,
 		LongestWait: time.Duration(max(0, counts.Seconds) * float64(time.Second)),
 		NearlyFull:  counts.Connected+database.SpareConnections > counts.Limit-counts.Reserved,
+	}
+	if counts.Rollbacks != nil {
+		clients.Errors = database.ErrorCount{Total: *counts.Rollbacks, What: "transactions fail or are rolled back"}
 	}
 	if counts.Connected >= counts.Limit-counts.Reserved {
 		clients.Full = fmt.Sprintf("%d of %d connections are in use, %s", counts.Connected, counts.Limit, counts.Busiest)

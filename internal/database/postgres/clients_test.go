@@ -82,3 +82,29 @@ func TestReplicatedLock(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A statement that lacks a permission is counted, and writes nothing.
+func TestErrorsAreCounted(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	s.must(t, "CREATE TABLE public.orders (n int)")
+	before, err := s.Poll(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	client := s.application(t, s.data.Owner.Name, "postgres")
+	for range 7 {
+		if _, err := client.row(t.Context(), "SET LOCAL ROLE pg_monitor; INSERT INTO public.orders VALUES (1)"); err == nil {
+			t.Fatal("that role may write")
+		}
+	}
+	client.close()
+	if err := needs.Poll(func() error {
+		if st, err := s.Poll(t.Context()); st.Clients.Errors.Total < before.Clients.Errors.Total+7 || st.WriteStamp != before.WriteStamp {
+			return fmt.Errorf("the poll counts %+v after %+v, with the stamp %s after %s: %v", st.Clients, before.Clients, st.WriteStamp, before.WriteStamp, err)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
+}

@@ -29,8 +29,9 @@ type Answer struct {
 	// While the server loads, Missing is NoData.
 	Loading    bool
 	BestEffort string
-	// WriteStamp means the same as in [database.Status]. Programs have no line for it.
+	// WriteStamp means the same as in [database.Status], and Errors as in its Clients. Programs have no lines for them.
 	WriteStamp string
+	Errors     database.ErrorCount
 	// Unidentified says for people what data with NoTimeline lack. Programs have no line for it.
 	Unidentified string
 

@@ -192,7 +192,7 @@ func (s *Server) toStatus(a Answer) database.Status {
 	}
 	if a.Primary {
 		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault, s.overruled.faults())
-		status.WriteStamp = a.WriteStamp
+		status.WriteStamp, status.Clients.Errors = a.WriteStamp, a.Errors
 		if a.Unready.Any() && a.Unready[0].Clients != problem.Harmless {
 			status.ShutsOut = a.Unready
 		}

@@ -57,6 +57,7 @@ const (
 	replyMemory
 	replyAnnounce
 	replyStats
+	replyErrors
 )
 
 // pollCommands change nothing. Between MULTI and DISCARD, the server only checks whether it would
@@ -75,6 +76,7 @@ var pollCommands = append([]command{
 	replyMemory:      {"INFO", "memory"},
 	replyAnnounce:    {"CONFIG", "GET", "replica-announce-ip"},
 	replyStats:       {"INFO", "stats"},
+	replyErrors:      {"INFO", "errorstats"},
 	{"MULTI"},
 	{"REPLICAOF", "127.0.0.1", "none"},
 	{"WAIT", "0", "0"},
@@ -117,6 +119,7 @@ func parsePoll(replies []reply) (serverState, error) {
 		unmet:       unmetRequirements(replies[len(replies)-len(requirements):]),
 	}
 	state.BestEffort = bestEffort(state.persistence, replies[replyFsync].text)
+	state.Errors = countDenials(replies[replyErrors].text)
 	state.pid, _ = strconv.Atoi(firstField(replies[replyServer].text, "process_id"))
 	state.unapplied, _ = parseNumber(firstField(replies[replyStats].text, "unexpected_error_replies"))
 	state.configFile = firstField(replies[replyServer].text, "config_file")
