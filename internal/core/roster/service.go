@@ -139,8 +139,11 @@ func serviceOf(v *catalog.View, name *catalog.Name, hostOf func(netip.Addr) Host
 		case last >= 0 && s.Candidates[last].Address == e.Owner:
 			s.Candidates[last].Addresses = append(s.Candidates[last].Addresses, e.Addr)
 		default:
-			c := candidateOf(hostOf(e.Owner), name, e)
-			c.Turn, c.OwnAddresses = turns[e.Owner], addressesOf(v, c.Host)
+			c := candidateOf(hostOf(e.Owner), e)
+			if isReplaced(c, name, hostOf) {
+				c.Role = Replaced
+			}
+			c.Readiness, c.Turn, c.OwnAddresses = c.TableReadiness(), turns[e.Owner], addressesOf(v, c.Host)
 			s.Candidates = append(s.Candidates, c)
 		}
 	}
@@ -150,7 +153,7 @@ func serviceOf(v *catalog.View, name *catalog.Name, hostOf func(netip.Addr) Host
 	return s
 }
 
-func candidateOf(h Host, name *catalog.Name, e catalog.Entry) Candidate {
+func candidateOf(h Host, e catalog.Entry) Candidate {
 	c := Candidate{
 		Host: h, Candidate: e.Candidate(), Priority: e.Priority, Drained: e.Drained, Addresses: []netip.Addr{e.Addr},
 		CNAME: e.Target(), TTL: time.Duration(e.TTL) * time.Second, Form: FormOf(e.Record), Role: RoleOf(e.Record),
@@ -158,11 +161,19 @@ func candidateOf(h Host, name *catalog.Name, e catalog.Entry) Candidate {
 	}
 	if c.Form != Single {
 		c.Healthy = e.Active
-	} else if active, ok := name.ActiveNode(); c.Role == Active && ok && active != e.Owner {
-		c.Role = Replaced
 	}
-	c.Readiness = c.TableReadiness()
 	return c
+}
+
+// isReplaced reports whether a host publishes that it is active, while clients go to one that took over later.
+// DNS leads them there until gossip finds that one dead. A virtual IP leads them to the host that is left.
+func isReplaced(c Candidate, name *catalog.Name, hostOf func(netip.Addr) Host) bool {
+	last, found := name.ActiveNode()
+	if c.Form != Single || c.Role != Active || !found || last == c.Address {
+		return false
+	}
+	isLeftAlone := c.IsAlive() && hostOf(last).IsSilent()
+	return !isLeftAlone || slices.Contains(c.Addresses, c.Address)
 }
 
 // TableReadiness returns the readiness that follows from the other fields.

@@ -109,16 +109,20 @@ func (s *story) onlyNewMissedThird(t, silent *tenure) bool {
 	})
 }
 
-// heardAgainBeside returns when witnesses heard a host again that was cut off at a time, if its rival was cut off
-// then, too, and for longer. How long that rival missed the host then says nothing about it.
-func (t *timeline) heardAgainBeside(host, rival netip.Addr, at time.Time) (back time.Time, isProved bool) {
-	for _, cut := range t.cuts(host, span{at, at}) {
-		outlasts := func(ofRival *miss) bool { return ofRival.to.After(cut.to) }
-		if cut.by != rival && slices.ContainsFunc(t.cuts(rival, span{at, at}), outlasts) {
-			back = latest(back, cut.to)
+// heardAgainBeside returns when a witness heard a host again that was silent at a time, while all that went on missing
+// that host were silent for this witness themselves. How long they missed it then says nothing about it.
+func (t *timeline) heardAgainBeside(host netip.Addr, at time.Time) (back time.Time, isProved bool) {
+	all := t.silencesOf(host, span{at, at})
+	slices.SortFunc(all, func(a, b *miss) int { return a.to.Compare(b.to) })
+	for _, m := range all[:min(len(all), maxWitnesses)] {
+		later := m.to.Add(heardLately)
+		rest := selected(all, func(o *miss) bool { return o.to.After(later) })
+		isHeard := func(o *miss) bool { return t.silenceAt(path{m.by, o.by}, later) == nil }
+		if rest != nil && t.ran(m.by, span{m.to, later}) && !slices.ContainsFunc(rest, isHeard) {
+			return m.to, true
 		}
 	}
-	return back, !back.IsZero()
+	return back, false
 }
 
 // cuts returns the silences of a host at two others that heard each other, as far as they touch a span.
@@ -233,7 +237,8 @@ func (s *story) silentBeforeOtherTakeover(t *tenure) time.Time {
 	from := t.to
 	for _, events := range s.timeline.events {
 		for _, e := range during(events, span{t.to, t.to.Add(calm)}) {
-			if e.isTakeover() && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node == t.node && !e.Entry.Isolated {
+			replacesIt := e.isTakeover() && e.Entry.Cause.Is(cause.Silent) && e.Entry.Cause.Node == t.node
+			if replacesIt && !e.Entry.Isolated && s.couldHear(path{e.Node, t.node}, e.began()) {
 				from = earliest(from, e.began())
 			}
 		}

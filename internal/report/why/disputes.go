@@ -24,7 +24,7 @@ func (s *story) isDisputed(r Reason) bool {
 	if s.knewOfCut(r.Node, silent) {
 		return false
 	}
-	if s.isOneSideOfSplit(r.Node, silent) {
+	if s.isOneSideOfSplit(r.Node, silent) || s.isMissedOnlyByDeaf(r, silent) {
 		return true
 	}
 	yieldedMeanwhile := func(t *tenure) bool {
@@ -37,6 +37,12 @@ func (s *story) isDisputed(r Reason) bool {
 	hasWitness := slices.ContainsFunc(s.silencesAround(r.Node, soon), func(m *miss) bool { return !s.involves(m.by) })
 	wereTwo := len(s.service.Candidates) == 2 || len(s.service.Candidates) > 2 && !slices.ContainsFunc(s.service.Candidates, isThird)
 	return wereTwo && !isOneWay && !hasWitness
+}
+
+// isMissedOnlyByDeaf reports whether each host that has missed the one of a reason got no packet at all.
+func (t *timeline) isMissedOnlyByDeaf(r Reason, silent span) bool {
+	couldHear := func(m *miss) bool { return !t.wentDeaf(m.by, m.from) }
+	return t.wentDeaf(r.Other, silent.from) && !slices.ContainsFunc(t.silencesOf(r.Node, silent), couldHear)
 }
 
 // undecidedCuts returns when a host has missed the only other one, which came back, and whose journal is missing now.
@@ -99,6 +105,35 @@ func (s *story) disputedParts(r Reason, when span) (all []*lapse) {
 	return all
 }
 
+// withDisputes adds to the unseen parts of an outage those of other hosts than the one that served last.
+// In a split, several can be active, and any of them may have had the clients.
+func (s *story) withDisputes(o *outage, parts []*lapse) []*lapse {
+	for _, t := range s.tenures {
+		for _, l := range selected(t.lapses, func(l *lapse) bool { return l.touches(o.span) }) {
+			why := l.why
+			if why.Time = l.from; !s.dutiless && s.isDisputed(why) {
+				parts = withLapses(parts, s.disputedParts(why, l.within(o.span)))
+			}
+		}
+	}
+	return parts
+}
+
+// withLapses adds to some lapses what they lack of further ones. They stay in order, and do not overlap.
+func withLapses(all, further []*lapse) []*lapse {
+	for _, l := range further {
+		from := l.from
+		for _, known := range slices.Concat(all, []*lapse{{span: span{forever, forever}}}) {
+			if gap := (span{from, earliest(known.from, l.to)}); gap.to.After(gap.from) {
+				all = append(all, &lapse{gap, l.why})
+			}
+			from = latest(from, known.to)
+		}
+		slices.SortFunc(all, func(a, b *lapse) int { return a.from.Compare(b.from) })
+	}
+	return all
+}
+
 // disputeText says why such parts do not count as an outage.
 func (s *story) disputeText(r Reason, length time.Duration) string {
 	known := "No journal says on which side the clients were"
@@ -116,6 +151,11 @@ func (t *timeline) silenceAt(p path, at time.Time) *miss {
 // knewOfCut reports whether a host has recorded in a span that it got no packet, or had no link.
 func (t *timeline) knewOfCut(host netip.Addr, when span) bool {
 	return len(during(t.provedDeaf[host], when))+len(during(t.linkReturns[host], when)) > 0
+}
+
+// wentDeaf reports whether a host has recorded that it got no packet when it began to miss another one. Then it is no witness of that silence.
+func (t *timeline) wentDeaf(host netip.Addr, silentSince time.Time) bool {
+	return len(during(t.provedDeaf[host], span{silentSince.Add(-estimateLags), silentSince.Add(cutShows)})) > 0
 }
 
 // wasOnlyDeafHost reports whether a host that was not heard has recorded that no packet arrived there either, while its

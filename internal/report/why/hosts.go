@@ -334,7 +334,7 @@ func (t *timeline) absence(misses []*miss) *Incident {
 	case when.lasts():
 		in.Title = "no response from " + brief(t.names(missed))
 	case len(union(missed, others)) < len(missed)+len(others):
-		in.Title = fmt.Sprintf("%s did not hear each other for %s", brief(t.names(union(missed, others))), lasted)
+		in.Title = t.splitText(union(missed, others), by) + " for " + lasted
 	default:
 		in.Title = fmt.Sprintf("%s had no response from %s for %s", brief(t.names(others)), brief(t.names(missed)), lasted)
 	}
@@ -342,6 +342,20 @@ func (t *timeline) absence(misses []*miss) *Incident {
 		in.Again = []string{"It can recur until you know why. " + testPaths}
 	}
 	return in
+}
+
+// splitText says which of some hosts have missed each other. by has for each one those that missed it.
+func (t *timeline) splitText(hosts []netip.Addr, by map[netip.Addr][]netip.Addr) string {
+	areApart := func(a, b netip.Addr) bool { return slices.Contains(by[a], b) || slices.Contains(by[b], a) }
+	near := selected(hosts, func(h netip.Addr) bool { return !areApart(hosts[0], h) })
+	far := selected(hosts, func(h netip.Addr) bool { return areApart(hosts[0], h) })
+	isSplit := func(side []netip.Addr) bool {
+		return slices.ContainsFunc(side, func(h netip.Addr) bool { return areApart(side[0], h) })
+	}
+	if len(hosts) == 2 || far == nil || isSplit(far) {
+		return brief(t.names(hosts)) + " did not hear each other"
+	}
+	return brief(t.names(near)) + " had no contact with " + brief(t.names(far))
 }
 
 // hostIncidents returns those that no incident of an alias tells. has reports whether a host is of interest.

@@ -44,7 +44,7 @@ type Incident struct {
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
 	Reasons []Reason `json:"reasons"`
 	Causes  []string `json:"causes"`
-	// Lasting is the index of a later reason that took most of the time, and longer than the first one; 0: none did.
+	// Lasting is the index of a later reason that took most of the time: a drain or a freeze, or one that took longer than the first; 0: none did.
 	Lasting int `json:"lasting,omitempty"`
 	// Again has sentences, too: whether it can happen again, and what to do.
 	Again  []string `json:"again"`
@@ -463,7 +463,11 @@ func (in *Incident) lastingReason(now time.Time) (index int) {
 	}
 	longest := in.length(now) / 2
 	for i, r := range in.Reasons {
-		if length := r.extent().within(in.span).length(now) + r.returnedFor; length > longest {
+		length := r.extent().within(in.span).length(now) + r.returnedFor
+		if r.Code == waitOrder && length > in.length(now)/2 {
+			return i
+		}
+		if length > longest {
 			index, longest = i, length
 		}
 	}

@@ -211,7 +211,7 @@ func (s *story) absenceOf(host netip.Addr, o *outage, at time.Time) (_ Code, sin
 	case news == nil:
 	case news.is(journal.Left):
 		return StandbyStopped, news.Time
-	case s.isHeardByAny(host, at):
+	case s.isHeardByAny(host, at), s.wentDeaf(news.Node, news.began()):
 	case news.is(journal.Lost) && (news.Time.Before(o.from) || news.Node != o.reasons[0].Node):
 		return StandbySilent, news.Time
 	}

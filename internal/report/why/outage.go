@@ -114,7 +114,7 @@ func (s *story) outages() []*outage {
 			o.from, o.reasons = horizon, []Reason{{Code: Unknown, Time: horizon}}
 			o.atMost = false
 		}
-		o.unseen = s.withUnwitnessed(o, s.unseenParts(o))
+		o.unseen = s.withDisputes(o, s.withUnwitnessed(o, s.unseenParts(o)))
 		o.endIfServedAgain()
 		o.reasons = append(o.reasons[:1], selected(o.reasons[1:], s.addsCause)...)
 		o.unsure = o.unsure || o.unseen != nil && o.certain(s.now) <= 0 || s.isOnlyOwnView(o) || s.isInUndecidedCut(o)
@@ -193,9 +193,12 @@ func (s *story) bringUpToDate(o *outage) {
 	}
 }
 
-// recordedEnd returns until when the host that began an outage has recorded the service as down; else that beginning.
+// recordedEnd returns until when the host that began an outage has recorded the service as down, or a takeover had not even begun; else that beginning.
 func (s *story) recordedEnd(o *outage) time.Time {
 	end := o.from
+	if t := last(s.tenures, func(t *tenure) bool { return t.took != nil && t.active == nil && t.lasts() }); t != nil {
+		end = latest(end, t.took.Time)
+	}
 	for _, r := range s.recordsOn(o.reasons[0].Node) {
 		if r.state == availability.Down && !r.lasts() && r.widened(lookDelay).has(end) {
 			end = latest(end, r.to)

@@ -168,7 +168,7 @@ func (s *story) silence(t, before *tenure) Reason {
 	node, silent := t.took.Entry.Cause.Node, span{s.listensSince(t), t.took.Time}
 	if before == nil || before.seen {
 		why := Reason{Code: Silence, Node: node}
-		if s.wasOutlasted(t) {
+		if s.wasOutlasted(t) || s.wentDeaf(t.node, t.took.began()) {
 			why.Other = t.node
 		}
 		return why
@@ -253,7 +253,7 @@ func (s *story) addSilence(t *tenure) {
 	if t.end.Code == Yielded && t.end.Other == before.node {
 		l.to = t.to
 	}
-	if back, isProved := s.heardAgainBeside(before.node, t.node, t.took.Time); isProved {
+	if back, isProved := s.heardAgainBeside(before.node, t.took.Time); isProved {
 		l.to = earliest(l.to, back)
 	}
 	hasJustFailed := t.end.Code != Yielded && s.now.Sub(t.to) <= calm

@@ -93,9 +93,9 @@ func (n *night) canAllTell(at time.Time) bool {
 }
 
 // hasJustReturned reports whether one of only two hosts that can test is back, and has had no time for that yet.
-func (n *night) hasJustReturned() bool {
+func (n *night) hasJustReturned(within time.Duration) bool {
 	return len(n.present(n.candidates)) == 2 && slices.ContainsFunc(n.faults, func(f *nightFault) bool {
-		return slices.Contains(absences, f.trouble) && time.Since(f.to) < inexact
+		return slices.Contains(absences, f.trouble) && time.Since(f.to) < within
 	})
 }
 
@@ -128,7 +128,7 @@ func (n *night) judgeStatus() {
 	if len(n.present(n.candidates)) == 0 {
 		faultTakes = silenceShows
 	}
-	cannotTest := n.lacksTester() || n.hasJustReturned()
+	cannotTest := n.lacksTester() || n.hasJustReturned(inexact)
 	if cannotTest {
 		repairTakes = verdictExpires
 	}
@@ -141,7 +141,7 @@ func (n *night) judgeStatus() {
 	case cannotTest && state == availability.Degraded && slices.ContainsFunc(v.Causes, isUntested): // nobody can see a repair
 	case state == availability.Degraded && slices.ContainsFunc(v.Causes, n.isUntestedSinceCut):
 	case state == availability.Degraded && slices.ContainsFunc(v.Causes, n.isCrashLoop): // see docs/units.md
-	case n.hasJustReturned() && state == availability.Degraded && slices.ContainsFunc(v.Causes, awaitsTest):
+	case n.hasJustReturned(inexact) && state == availability.Degraded && slices.ContainsFunc(v.Causes, awaitsTest):
 	case state.IsHarm() && n.servedAlways(now.Add(-repairTakes), now) && n.outcome() == clientServed:
 		n.wrong("all clients are served")
 	case state.IsHarm() && !v.Since.IsZero() && n.failedAlways(now.Add(-repairShows), now) && !n.isNewlyActive(time.Second/2):
@@ -158,13 +158,23 @@ func (n *night) judgeStatus() {
 		if strings.Contains(c.Cause, "is dead") && slices.ContainsFunc(n.faults, hasJustStarted) {
 			continue // see "dead" in docs/limits.md
 		}
-		if n.isOfName && c.Kind == problem.KindDead && n.wasCutOff(h, now.Add(-repairShows), now) {
-			continue // it misses other hosts until gossip finds them: see docs/limits.md
+		if n.isOfName && c.Kind == problem.KindDead && n.wasCutOff(h, n.stopOf(c.Host, now).Add(-repairShows), now) {
+			continue // it misses other hosts until gossip finds them, and so their goodbyes: see docs/limits.md
 		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
 			n.wrong("this cause is invented: %s", c.Cause)
 		}
 	}
+}
+
+// stopOf returns since when the daemon of a host is stopped; now if it is not.
+func (n *night) stopOf(host string, now time.Time) time.Time {
+	for _, f := range n.lasting() {
+		if f.trouble == daemonStop && nameOf(f.host) == host {
+			return f.from
+		}
+	}
+	return now
 }
 
 func isUntested(f doctor.Finding) bool { return f.Code == problem.Untested.Code }

@@ -323,3 +323,15 @@ func TestDeadHostIsNotHeard(t *testing.T) {
 		wantWords(t, whyText(t, n.Hosts[1]), "server-01 does not respond", "!it is heard")
 	})
 }
+
+// The check fails for as long as the freeze lasts. The line of the outage has both.
+func TestShortHistoryNamesForgottenFreeze(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		freeze := n.inject(serviceFreeze, active)
+		n.inject(serviceCrash, active)
+		time.Sleep(20 * time.Second)
+		n.repair(freeze)
+		time.Sleep(10 * time.Second)
+		wantWords(n.t, n.judgeHistory().Short(), "for most of the time, no failover to server-02", "it was frozen")
+	})
+}

@@ -1,0 +1,115 @@
+package sim_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, a second host goes while one is cut off. What a host has missed in its own cut proves nothing.
+
+// Both hosts that have missed the active one were cut off, and the fourth is stopped. The client has lost nothing.
+func TestOnlyCutOffHostsMissActiveOne(t *testing.T) {
+	for _, cut := range []trouble{switchFault, cableLoss} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, plainSetup, quartet, false, 1)
+			defer n.Stop()
+			first, second := n.inject(switchFault, n.Hosts[1]), n.inject(cut, n.Hosts[2])
+			time.Sleep(2200 * time.Millisecond)
+			stop := n.inject(daemonStop, n.Hosts[3])
+			time.Sleep(7 * time.Second)
+			n.repair(stop)
+			n.repair(second)
+			time.Sleep(5 * time.Second)
+			n.repair(first)
+			time.Sleep(20 * time.Second)
+			n.wantHistory("!mysql-server was down")
+		})
+	}
+}
+
+// The host that took over last loses power, its successor yields to the one that returns from its cut, and gossip has not found the loss yet.
+func TestOldActiveHostOutlivesItsSuccessor(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, first *sim.Host) {
+		cut := n.inject(switchFault, first)
+		n.watch(20 * time.Second)
+		n.inject(powerLoss, n.Hosts[1])
+		n.watch(5 * time.Second)
+		n.repair(cut)
+		n.watch(3 * time.Second)
+		n.wantHeadline(n.Hosts[2], "!DOWN")
+	})
+}
+
+// The journal of a standby that got no packet says nothing about the host that it has replaced.
+func TestDeafStandbyAccusesNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, false, 1)
+		defer n.Stop()
+		cut := n.inject(switchFault, n.Hosts[3])
+		time.Sleep(4 * time.Second)
+		n.inject(switchFault, n.Hosts[0])
+		time.Sleep(16 * time.Second)
+		n.repair(cut)
+		time.Sleep(15 * time.Second)
+		n.wantHistory("server-04 did not hear server-01")
+	})
+}
+
+// The first host is back, and its successors yield to it, one at once and one after its own cut.
+func TestHostReturnsWhileItsWitnessIsCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, false, 1)
+		defer n.Stop()
+		first := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(5 * time.Second)
+		second := n.inject(cableLoss, n.Hosts[1])
+		time.Sleep(14 * time.Second)
+		n.repair(first)
+		time.Sleep(15 * time.Second)
+		n.repair(second)
+		time.Sleep(15 * time.Second)
+		n.wantHistory("2 outages")
+	})
+}
+
+// A standby takes over after a long cut. Its last heartbeat of the active host is from before that cut.
+func TestReturningStandbyDatesNoLostLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, exclusiveSetup, trio, false, 1)
+		defer n.Stop()
+		first := n.inject(cableLoss, n.Hosts[1])
+		n.inject(hostDrain, n.Hosts[2])
+		time.Sleep(12 * time.Second)
+		second := n.inject(switchFault, n.Hosts[0])
+		time.Sleep(9 * time.Second)
+		n.repair(first)
+		time.Sleep(20 * time.Second)
+		n.repair(second)
+		time.Sleep(15 * time.Second)
+		n.wantHistory("1 outage")
+	})
+}
+
+// Two standbys are cut off and take over, and one of them is stopped. The client stays with the first host.
+func TestCutOffStandbyIsStopped(t *testing.T) {
+	for _, stopped := range []int{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNight(t, plainSetup, layout{hosts: 4, candidates: 3}, false, 1)
+			defer n.Stop()
+			first := n.inject(switchFault, n.Hosts[1])
+			time.Sleep(time.Second)
+			second := n.inject(switchFault, n.Hosts[2])
+			time.Sleep(8 * time.Second)
+			stop := n.inject(daemonStop, n.Hosts[stopped])
+			time.Sleep(12 * time.Second)
+			n.repair(first)
+			n.repair(second)
+			n.repair(stop)
+			time.Sleep(20 * time.Second)
+			n.wantHistory("!mysql-server was down")
+		})
+	}
+}
