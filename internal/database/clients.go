@@ -70,7 +70,7 @@ type Congestion struct {
 
 	unacknowledged streak // commits wait, and no replica has acknowledged one since the poll before
 
-	errors errorSeries
+	errors errorWatch
 }
 
 // streak is since when each poll has found something; zero: the latest one has not.

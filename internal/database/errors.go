@@ -3,47 +3,15 @@ package database
 import "time"
 
 // This file notices that the application gets errors where it used to write. No check has to use its login, or its tables.
+//
+// Errors alone prove nothing: many pools end each read with a rollback. So they count only if they take the place of
+// steady writes, on a server where they were rare until then.
 
 // ErrorCount is a counter that a server keeps of the errors of its clients. The zero value: it has none.
 type ErrorCount struct {
 	Total uint64
-	// What says for people what is counted, such as "transactions are rolled back".
+	// What says for people what is counted, such as "logins or commands are denied".
 	What string
-}
-
-const (
-	// errorsPause ends a series of errors. PostgreSQL adds those of a session to its counter once a second.
-	errorsPause = 3 * time.Second
-	// severalErrors are more than a person who mistypes a password.
-	severalErrors = 5
-	// The last write belongs to a series if it was at most writesBefore earlier than its first error, or writesInto later.
-	writesBefore, writesInto = 10 * time.Second, 5 * time.Second
-)
-
-// errorSeries follows an [ErrorCount] from poll to poll.
-type errorSeries struct {
-	count         ErrorCount
-	began, roseAt time.Time // the first and the latest poll of the series that has found more errors
-	wroteAt       time.Time // the latest poll that has shown a write
-	totalAtWrite  uint64
-}
-
-func (e errorSeries) after(count ErrorCount, hasWritten bool, now time.Time) errorSeries {
-	if count.What == "" || e.count.What == "" || count.Total < e.count.Total { // there is nothing to compare
-		return errorSeries{count: count}
-	}
-	if now.Sub(e.roseAt) >= errorsPause {
-		e.began = time.Time{}
-	}
-	if count.Total > e.count.Total {
-		if e.roseAt = now; e.began.IsZero() {
-			e.began = now
-		}
-	}
-	if e.count = count; hasWritten {
-		e.wroteAt, e.totalAtWrite = now, count.Total
-	}
-	return e
 }
 
 // ClientErrors are errors that have taken the place of writes. The zero value: there are none.
@@ -52,16 +20,88 @@ type ClientErrors struct {
 	What  string    `json:"what,omitempty"` // see [ErrorCount]
 }
 
-// Errors returns those that began when the writes ended, and go on. Errors alone prove nothing: many pools end each read with a rollback.
-func (c Congestion) Errors() ClientErrors {
-	e := c.errors
-	endedWrites := e.wroteAt.After(e.began.Add(-writesBefore)) && e.wroteAt.Before(e.began.Add(writesInto))
-	since := e.began
-	if e.wroteAt.After(since) {
-		since = e.wroteAt
-	}
-	if e.began.IsZero() || !endedWrites || e.roseAt.Sub(since) < errorsPause || e.count.Total-e.totalAtWrite < severalErrors {
-		return ClientErrors{}
-	}
-	return ClientErrors{Since: since, What: e.count.What}
+const (
+	// errorsPause ends a series of errors. PostgreSQL adds those of a session to its counter once a second.
+	errorsPause = 3 * time.Second
+	// clientsGiveUp is that pause once the errors are a problem: clients wait longer and longer before they try again.
+	clientsGiveUp = 10 * time.Second
+	// severalErrors are more than a person who mistypes a password.
+	severalErrors = 5
+	// Writes are steady if steadyPolls have shown some within steadyWithin.
+	steadyPolls, steadyWithin = 3, 10 * time.Second
+	// errorsStayNormal is for how long errors prove nothing after several that have not ended the writes.
+	errorsStayNormal = 10 * time.Minute
+)
+
+// errorWatch follows an [ErrorCount] from poll to poll.
+type errorWatch struct {
+	count   ErrorCount
+	writes  [steadyPolls]time.Time // the latest polls that have shown a write, the newest first
+	series  errorSeries
+	normal  time.Time // when errors were last found to be normal
+	problem ClientErrors
 }
+
+// errorSeries are errors without a pause. The zero value: there is none.
+type errorSeries struct {
+	first, last time.Time // the polls that have found more errors
+	errors      uint64
+	isSuspect   bool // it began beside steady writes, and errors were rare
+}
+
+func (w errorWatch) after(count ErrorCount, hasWritten bool, now time.Time) errorWatch {
+	if count.What == "" { // this poll has no count
+		count = w.count
+	}
+	if w.count.What == "" || count.Total < w.count.Total {
+		return errorWatch{count: count}
+	}
+	if hasWritten {
+		copy(w.writes[1:], w.writes[:])
+		w.writes[0] = now
+	}
+	if count.Total > w.count.Total {
+		w.addErrors(count.Total-w.count.Total, now)
+	}
+	w.count = count
+	switch {
+	case w.series.first.IsZero():
+	case w.problem.Since.IsZero():
+		w.judgeSeries(now)
+	case w.writes[0].After(w.series.last), w.writesSince(now.Add(-errorsPause)), now.Sub(w.series.last) >= clientsGiveUp:
+		w.series, w.problem = errorSeries{}, ClientErrors{}
+	}
+	return w
+}
+
+// writesSince reports whether [steadyPolls] have shown a write after a time.
+func (w *errorWatch) writesSince(at time.Time) bool { return w.writes[steadyPolls-1].After(at) }
+
+func (w *errorWatch) addErrors(n uint64, now time.Time) {
+	if w.series.first.IsZero() {
+		w.series.first = now
+		w.series.isSuspect = w.writesSince(now.Add(-steadyWithin)) && now.Sub(w.normal) >= errorsStayNormal
+	}
+	w.series.last = now
+	w.series.errors += n
+}
+
+// judgeSeries makes a series a problem, or ends it.
+func (w *errorWatch) judgeSeries(now time.Time) {
+	s, since := w.series, w.series.first
+	if w.writes[0].After(since) {
+		since = w.writes[0]
+	}
+	hasEndedWrites := s.isSuspect && since.Sub(s.first) < errorsPause
+	switch isOver, areSeveral := now.Sub(s.last) >= errorsPause, s.errors >= severalErrors; {
+	case hasEndedWrites && areSeveral && s.last.Sub(since) >= errorsPause:
+		w.problem = ClientErrors{Since: since, What: w.count.What}
+	case isOver && areSeveral:
+		w.series, w.normal = errorSeries{}, now
+	case isOver:
+		w.series = errorSeries{}
+	}
+}
+
+// Errors returns those that have taken the place of writes, and go on.
+func (c Congestion) Errors() ClientErrors { return c.errors.problem }

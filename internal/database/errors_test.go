@@ -10,18 +10,22 @@ import (
 // neither (.). At ?, the server has sent no count. E is a poll after which the errors are a problem.
 func TestErrors(t *testing.T) {
 	for name, test := range map[string]struct{ polls, want string }{
-		"errors take the place of writes":       {"wwweeeeew", "......EE."},
-		"both fall between the same two polls":  {"wwweeeeb", "......E."},
-		"the last writes overlap the errors":    {"wwwbeeee", "......EE"},
-		"the counter lags for a poll":           {"wwweeee.e", "......EEE"},
-		"the clients give up":                   {"wwweeee....", "......EEE.."},
-		"a pool rolls back each read":           {"wbbbbbbbeeeeee", ".............."},
-		"nobody has written for long":           {"www..........eeeee", ".................."},
-		"nobody has ever written":               {"..eeeeee", "........"},
-		"a person mistypes a password":          {"www1111", "......."},
-		"a short burst":                         {"wwweee....", ".........."},
-		"a count is missing":                    {"wwwee?eeee", ".........."},
-		"an idle database is no failing client": {"www......", "........."},
+		"errors take the place of writes":         {"wwwweeeeew", ".......EE."},
+		"the repair falls between two polls":      {"wwwweeeebw", ".......EE."},
+		"the last writes overlap the errors":      {"wwwwbeeee", ".......EE"},
+		"the counter lags for a poll":             {"wwwwee.eee", ".......EEE"},
+		"a count is missing":                      {"wwwweeee?ee", ".......EEEE"},
+		"a job writes something else":             {"wwwweeeeebeee", ".......EEEEEE"},
+		"some clients write again":                {"wwwweeeebbbb", ".......EEE.."},
+		"the clients try again later and later":   {"wwwweeee.....1..........", ".......EEEEEEEEEEEEEEEE."},
+		"the fault returns":                       {"wwwweeeewwweeee", ".......E......E"},
+		"a pool rolls back each read":             {"wbbbbbbbeeeeee", ".............."},
+		"a user logs in, and then only reads":     {"......beeeeeeee", "..............."},
+		"reads that roll back follow a job again": {"..eee....wwwweeeee", ".................."},
+		"nobody has written for long":             {"wwww..........eeeee", "..................."},
+		"a person mistypes a password":            {"wwww1111", "........"},
+		"a short burst":                           {"wwwweee....", "..........."},
+		"an idle database is no failing client":   {"wwww......", ".........."},
 	} {
 		var c Congestion
 		status, total, got := Status{Up: true, Writable: true}, uint64(1000), ""

@@ -44,6 +44,20 @@ func TestReadersAreNotServed(t *testing.T) {
 	}
 }
 
+// The errors of writers are a problem of their own only if no other one says why clients fail.
+func TestWritersFail(t *testing.T) {
+	since := time.Unix(1000, 0)
+	primary := Host{Summary: Summary{Role: RolePrimary}}
+	primary.Examined.ClientErrors = database.ClientErrors{Since: since, What: "commands are denied"}
+	if got := Problems("db", primary); len(got) != 1 || got[0].Code != "writers-fail" || availability.After(got[0].Harm()) != availability.Degraded {
+		t.Errorf("alone: %+v", got)
+	}
+	primary.Examined.LockWaits.Since = since
+	if got := Problems("db", primary); len(got) != 1 || got[0].Code != "lock-waits" {
+		t.Errorf("beside a lock: %+v", got)
+	}
+}
+
 // TestPlainName: the owner of a table cannot put advice or secrets of its own into a problem.
 func TestPlainName(t *testing.T) {
 	for name, isShown := range map[string]bool{

@@ -93,6 +93,12 @@ func TestErrorsAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	client := s.application(t, s.data.Owner.Name, "postgres")
+	if client.is(t.Context(), "current_setting('server_version_num')::int < 150000") {
+		if before.Clients.Errors.What != "" {
+			t.Errorf("the poll waits for the statistics collector: %+v", before.Clients)
+		}
+		return
+	}
 	for range 7 {
 		if _, err := client.row(t.Context(), "SET LOCAL ROLE pg_monitor; INSERT INTO public.orders VALUES (1)"); err == nil {
 			t.Fatal("that role may write")

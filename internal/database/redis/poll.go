@@ -94,7 +94,9 @@ func (conn *session) poll() (serverState, error) {
 	if err != nil {
 		return serverState{}, err
 	}
-	return parsePoll(replies)
+	state, err := parsePoll(replies)
+	state.Errors = conn.countDenials(replies[replyErrors].text)
+	return state, err
 }
 
 var (
@@ -119,7 +121,6 @@ func parsePoll(replies []reply) (serverState, error) {
 		unmet:       unmetRequirements(replies[len(replies)-len(requirements):]),
 	}
 	state.BestEffort = bestEffort(state.persistence, replies[replyFsync].text)
-	state.Errors = countDenials(replies[replyErrors].text)
 	state.pid, _ = strconv.Atoi(firstField(replies[replyServer].text, "process_id"))
 	state.unapplied, _ = parseNumber(firstField(replies[replyStats].text, "unexpected_error_replies"))
 	state.configFile = firstField(replies[replyServer].text, "config_file")

@@ -50,6 +50,9 @@ func TestUser(t *testing.T) {
 		}
 		all[0].choose()
 		all[1].follow(all[0])
+		if before, after := all[0].poll().Clients.Errors, all[0].poll().Clients.Errors; before.What == "" || after != before {
+			t.Errorf("the logins of the daemon count as errors of clients: %+v after %+v", after, before)
+		}
 	})
 }
 

@@ -121,6 +121,8 @@ type session struct {
 	socket  net.Conn
 	in      *bufio.Reader
 	release func() bool
+	// wasRefused reports that it has logged in only at the second attempt.
+	wasRefused bool
 }
 
 // dial connects to the first of the hosts that listens.
@@ -194,6 +196,7 @@ func (conn *session) login(s settings) error {
 		return nil
 	}
 	if s.user != "" && (s.password == "" || isRefusal(err, wrongPassword)) { // the default user can be switched off
+		conn.wasRefused = err != nil
 		return conn.run(command{"AUTH", s.user, s.userPassword})
 	}
 	return err
