@@ -140,10 +140,11 @@ func serviceOf(v *catalog.View, name *catalog.Name, hostOf func(netip.Addr) Host
 			s.Candidates[last].Addresses = append(s.Candidates[last].Addresses, e.Addr)
 		default:
 			c := candidateOf(hostOf(e.Owner), e)
+			c.Turn, c.OwnAddresses = turns[e.Owner], addressesOf(v, c.Host)
 			if isReplaced(c, name, hostOf) {
 				c.Role = Replaced
 			}
-			c.Readiness, c.Turn, c.OwnAddresses = c.TableReadiness(), turns[e.Owner], addressesOf(v, c.Host)
+			c.Readiness = c.TableReadiness()
 			s.Candidates = append(s.Candidates, c)
 		}
 	}
@@ -173,7 +174,7 @@ func isReplaced(c Candidate, name *catalog.Name, hostOf func(netip.Addr) Host) b
 		return false
 	}
 	isLeftAlone := c.IsAlive() && hostOf(last).IsSilent()
-	return !isLeftAlone || slices.Contains(c.Addresses, c.Address)
+	return !isLeftAlone || !slices.ContainsFunc(c.Addresses, c.isVirtualIP)
 }
 
 // TableReadiness returns the readiness that follows from the other fields.

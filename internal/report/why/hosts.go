@@ -344,17 +344,24 @@ func (t *timeline) absence(misses []*miss) *Incident {
 	return in
 }
 
-// splitText says which of some hosts have missed each other. by has for each one those that missed it.
+// maxSplit is the most hosts among which all pairs are compared.
+const maxSplit = 32
+
+// splitText says which of some hosts have missed each other: as two sides, if each pair agrees with that. by has for each host those that missed it.
 func (t *timeline) splitText(hosts []netip.Addr, by map[netip.Addr][]netip.Addr) string {
 	areApart := func(a, b netip.Addr) bool { return slices.Contains(by[a], b) || slices.Contains(by[b], a) }
-	near := selected(hosts, func(h netip.Addr) bool { return !areApart(hosts[0], h) })
-	far := selected(hosts, func(h netip.Addr) bool { return areApart(hosts[0], h) })
-	isSplit := func(side []netip.Addr) bool {
-		return slices.ContainsFunc(side, func(h netip.Addr) bool { return areApart(side[0], h) })
+	isFar := map[netip.Addr]bool{}
+	for _, h := range hosts {
+		isFar[h] = areApart(hosts[0], h)
 	}
-	if len(hosts) == 2 || far == nil || isSplit(far) {
+	breaksSides := func(a netip.Addr) bool {
+		return slices.ContainsFunc(hosts, func(b netip.Addr) bool { return areApart(a, b) != (isFar[a] != isFar[b]) })
+	}
+	if len(hosts) == 2 || len(hosts) > maxSplit || slices.ContainsFunc(hosts, breaksSides) {
 		return brief(t.names(hosts)) + " did not hear each other"
 	}
+	near := selected(hosts, func(h netip.Addr) bool { return !isFar[h] })
+	far := selected(hosts, func(h netip.Addr) bool { return isFar[h] })
 	return brief(t.names(near)) + " had no contact with " + brief(t.names(far))
 }
 

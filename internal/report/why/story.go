@@ -168,7 +168,7 @@ func (s *story) silence(t, before *tenure) Reason {
 	node, silent := t.took.Entry.Cause.Node, span{s.listensSince(t), t.took.Time}
 	if before == nil || before.seen {
 		why := Reason{Code: Silence, Node: node}
-		if s.wasOutlasted(t) || s.wentDeaf(t.node, t.took.began()) {
+		if s.wasOutlasted(t) {
 			why.Other = t.node
 		}
 		return why

@@ -43,18 +43,16 @@ func TestOldActiveHostOutlivesItsSuccessor(t *testing.T) {
 	})
 }
 
-// The journal of a standby that got no packet says nothing about the host that it has replaced.
-func TestDeafStandbyAccusesNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, quartet, false, 1)
-		defer n.Stop()
-		cut := n.inject(switchFault, n.Hosts[3])
-		time.Sleep(4 * time.Second)
-		n.inject(switchFault, n.Hosts[0])
-		time.Sleep(16 * time.Second)
-		n.repair(cut)
+// The standbys get no packet, and the active host is really off.
+func TestPowerLossBesideCutOffStandbys(t *testing.T) {
+	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
+		first, second := n.inject(switchFault, n.Hosts[1]), n.inject(switchFault, n.Hosts[2])
+		n.inject(powerLoss, active)
+		time.Sleep(40 * time.Second)
+		n.repair(first)
+		n.repair(second)
 		time.Sleep(15 * time.Second)
-		n.wantHistory("server-04 did not hear server-01")
+		n.wantHistory("server-01 was silent", "!no client noticed")
 	})
 }
 
