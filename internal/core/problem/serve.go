@@ -260,7 +260,7 @@ var (
 	})
 	NoBackend = Define[Backends](Row{
 		Code: "no-backend", Kind: KindListener, Severity: Critical, Clients: AllClients, Spread: Shared, After: time.Second, Alert: "MurakumoNoBackend",
-		Explains: []Code{BackendOut.Code, BackendUnresolved.Code, ClientsReset.Code}, OwnListener: true,
+		Explains: []Code{BackendOut.Code, BackendUnresolved.Code, ClientsReset.Code, ListenerFull.Code}, OwnListener: true,
 		Title: "the listener {listener} on {host} has no backend that works", Reason: "{detail}",
 		Remedy: "{repair}" + seeProxies,
 	})

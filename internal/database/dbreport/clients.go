@@ -13,7 +13,7 @@ import (
 
 var (
 	crowded = Define[problem.AliasDetail](problem.Row{
-		Code: "crowded", Severity: problem.Critical, Clients: problem.SomeClients, Flickers: true,
+		Code: "crowded", Severity: problem.Critical, Clients: problem.SomeClients, Flickers: true, EndsLate: true,
 		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas. Redis calls it maxclients.",
 	})

@@ -75,6 +75,7 @@ func (t *timeline) readStates(events []*Event) (others []*Event) {
 			r.follow(own[r.subject])
 			r.bridgeRestart(own[r.subject])
 			r.bridgeMoment(own[r.subject])
+			r.dropEcho(own[r.subject], others)
 			own[r.subject] = append(own[r.subject], r)
 			t.records[r.subject] = append(t.records[r.subject], r)
 			t.noteTested(r)
@@ -106,6 +107,22 @@ func (r *record) bridgeMoment(earlier []*record) {
 	before, between := earlier[len(earlier)-2], earlier[len(earlier)-1]
 	if before.state == r.state && between.state == availability.Down && r.from.Sub(before.to) < lookDelay {
 		r.resumes = before.event
+	}
+}
+
+// dropEcho lets a subject be up from the end of its outage, if it was degraded only for the seconds which a problem
+// of that outage needs to notice the repair. events are the other ones of the host so far.
+func (r *record) dropEcho(earlier []*record, events []*Event) {
+	if len(earlier) < 2 || r.state != availability.Up {
+		return
+	}
+	down, echo := earlier[len(earlier)-2], earlier[len(earlier)-1]
+	if !down.isDown() || !down.isHarm() || echo.state != availability.Degraded || down.event.run != r.event.run || r.from.Sub(echo.from) > unnoticed {
+		return
+	}
+	isSameProblem := func(e *Event) bool { return e.is(journal.Trouble) && e.Entry.Cause.Code == echo.event.Entry.Cause.Code }
+	if slices.ContainsFunc(during(events, down.span), isSameProblem) {
+		r.from, echo.to = echo.from, echo.from
 	}
 }
 
