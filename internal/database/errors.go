@@ -68,10 +68,18 @@ func (w errorWatch) after(count ErrorCount, hasWritten bool, now time.Time) erro
 	case w.series.first.IsZero():
 	case w.problem.Since.IsZero():
 		w.judgeSeries(now)
-	case w.writes[0].After(w.series.last), w.writesSince(now.Add(-errorsPause)), now.Sub(w.series.last) >= clientsGiveUp:
+	case w.isOver(now):
 		w.series, w.problem = errorSeries{}, ClientErrors{}
 	}
 	return w
+}
+
+// isOver reports whether the problem has ended. A single write between errors can be that of another client.
+func (w *errorWatch) isOver(now time.Time) bool {
+	quiet := now.Sub(w.series.last)
+	writesSteadily := w.writesSince(w.problem.Since) && w.writesSince(now.Add(-steadyWithin))
+	writesInstead := w.writes[1].After(w.series.last) || !w.writes[0].Before(w.series.last) && quiet >= errorsPause
+	return writesSteadily || writesInstead || quiet >= clientsGiveUp
 }
 
 // writesSince reports whether [steadyPolls] have shown a write after a time.
@@ -93,12 +101,12 @@ func (w *errorWatch) judgeSeries(now time.Time) {
 		since = w.writes[0]
 	}
 	hasEndedWrites := s.isSuspect && since.Sub(s.first) < errorsPause
-	switch isOver, areSeveral := now.Sub(s.last) >= errorsPause, s.errors >= severalErrors; {
+	switch hasPaused, areSeveral := now.Sub(s.last) >= errorsPause, s.errors >= severalErrors; {
 	case hasEndedWrites && areSeveral && s.last.Sub(since) >= errorsPause:
 		w.problem = ClientErrors{Since: since, What: w.count.What}
-	case isOver && areSeveral:
+	case hasPaused && areSeveral:
 		w.series, w.normal = errorSeries{}, now
-	case isOver:
+	case hasPaused:
 		w.series = errorSeries{}
 	}
 }

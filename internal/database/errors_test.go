@@ -10,15 +10,15 @@ import (
 // neither (.). At ?, the server has sent no count. E is a poll after which the errors are a problem.
 func TestErrors(t *testing.T) {
 	for name, test := range map[string]struct{ polls, want string }{
-		"errors take the place of writes":         {"wwwweeeeew", ".......EE."},
-		"the repair falls between two polls":      {"wwwweeeebw", ".......EE."},
+		"errors take the place of writes":         {"wwwweeeeeww", ".......EEE."},
+		"the repair falls between two polls":      {"wwwweeeeb...", ".......EEEE."},
 		"the last writes overlap the errors":      {"wwwwbeeee", ".......EE"},
 		"the counter lags for a poll":             {"wwwwee.eee", ".......EEE"},
 		"a count is missing":                      {"wwwweeee?ee", ".......EEEE"},
-		"a job writes something else":             {"wwwweeeeebeee", ".......EEEEEE"},
-		"some clients write again":                {"wwwweeeebbbb", ".......EEE.."},
+		"a job writes something else":             {"wwwweeeeebeeweee", ".......EEEEEEEEE"},
+		"some clients write again":                {"wwwweeeebebebe", ".......EEEEE.."},
 		"the clients try again later and later":   {"wwwweeee.....1..........", ".......EEEEEEEEEEEEEEEE."},
-		"the fault returns":                       {"wwwweeeewwweeee", ".......E......E"},
+		"the fault returns":                       {"wwwweeeewwweeee", ".......EE.....E"},
 		"a pool rolls back each read":             {"wbbbbbbbeeeeee", ".............."},
 		"a user logs in, and then only reads":     {"......beeeeeeee", "..............."},
 		"reads that roll back follow a job again": {"..eee....wwwweeeee", ".................."},

@@ -121,7 +121,7 @@ type session struct {
 	socket  net.Conn
 	in      *bufio.Reader
 	release func() bool
-	// wasRefused reports that it has logged in only at the second attempt.
+	// wasRefused reports that the server has refused its first login.
 	wasRefused bool
 }
 

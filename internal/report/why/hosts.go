@@ -357,8 +357,14 @@ func (t *timeline) splitText(hosts []netip.Addr, by map[netip.Addr][]netip.Addr)
 	breaksSides := func(a netip.Addr) bool {
 		return slices.ContainsFunc(hosts, func(b netip.Addr) bool { return areApart(a, b) != (isFar[a] != isFar[b]) })
 	}
-	if len(hosts) == 2 || len(hosts) > maxSplit || slices.ContainsFunc(hosts, breaksSides) {
+	hearsSome := func(a netip.Addr) bool {
+		return slices.ContainsFunc(hosts, func(b netip.Addr) bool { return a != b && !areApart(a, b) })
+	}
+	switch {
+	case len(hosts) <= maxSplit && !slices.ContainsFunc(hosts, hearsSome):
 		return brief(t.names(hosts)) + " did not hear each other"
+	case len(hosts) > maxSplit || slices.ContainsFunc(hosts, breaksSides):
+		return "some of " + brief(t.names(hosts)) + " did not hear each other"
 	}
 	near := selected(hosts, func(h netip.Addr) bool { return !isFar[h] })
 	far := selected(hosts, func(h netip.Addr) bool { return isFar[h] })

@@ -110,7 +110,7 @@ func (r *record) bridgeMoment(earlier []*record) {
 	}
 }
 
-// dropEcho lets a subject be up from the end of its outage, if it was degraded only for the seconds which a problem
+// dropEcho lets a service be up from the end of its outage, if it was degraded only for the seconds which a problem
 // of that outage needs to notice the repair. events are the other ones of the host so far.
 func (r *record) dropEcho(earlier []*record, events []*Event) {
 	if len(earlier) < 2 || r.state != availability.Up {
@@ -120,8 +120,10 @@ func (r *record) dropEcho(earlier []*record, events []*Event) {
 	if !down.isDown() || !down.isHarm() || echo.state != availability.Degraded || down.event.run != r.event.run || r.from.Sub(echo.from) > unnoticed {
 		return
 	}
-	isSameProblem := func(e *Event) bool { return e.is(journal.Trouble) && e.Entry.Cause.Code == echo.event.Entry.Cause.Code }
-	if slices.ContainsFunc(during(events, down.span), isSameProblem) {
+	isSameProblem := func(e *Event) bool {
+		return e.is(journal.Trouble) && echo.hasCause(problem.Code(e.Entry.Cause.Code)) && availability.OfService(e.Entry.Alias) == r.subject
+	}
+	if echo.reason().row().EndsLate && slices.ContainsFunc(during(events, down.span), isSameProblem) {
 		r.from, echo.to = echo.from, echo.from
 	}
 }
