@@ -111,5 +111,10 @@ func (w *errorWatch) judgeSeries(now time.Time) {
 	}
 }
 
+// explainsErrors reports whether the polls show why clients fail.
+func (c Congestion) explainsErrors(s Status) bool {
+	return c.LockWaits().Lasts() || c.Refusals().Lasts() || c.unacknowledged.lasts(c.polledAt) || s.NoWrites.Any() || s.ShutsOut.Any()
+}
+
 // Errors returns those that have taken the place of writes, and go on.
 func (c Congestion) Errors() ClientErrors { return c.errors.problem }

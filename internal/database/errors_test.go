@@ -7,7 +7,8 @@ import (
 )
 
 // TestErrors has a poll each second. Before it, clients have written (w), got errors (e), one error (1), both (b), or
-// neither (.). At ?, the server has sent no count. E is a poll after which the errors are a problem.
+// neither (.). At l, they get errors behind a lock. At ?, the server has sent no count.
+// E is a poll after which the errors are a problem.
 func TestErrors(t *testing.T) {
 	for name, test := range map[string]struct{ polls, want string }{
 		"errors take the place of writes":         {"wwwweeeeeww", ".......EEE."},
@@ -26,6 +27,7 @@ func TestErrors(t *testing.T) {
 		"a person mistypes a password":            {"wwww1111", "........"},
 		"a short burst":                           {"wwwweee....", "..........."},
 		"an idle database is no failing client":   {"wwww......", ".........."},
+		"a lock is the reason":                    {"wwwwllllllllebw", "..............."},
 	} {
 		var c Congestion
 		status, total, got := Status{Up: true, Writable: true}, uint64(1000), ""
@@ -33,8 +35,11 @@ func TestErrors(t *testing.T) {
 			if strings.ContainsRune("wb", poll) {
 				status.Offset++
 			}
-			total += map[rune]uint64{'e': 10, 'b': 10, '1': 1}[poll]
-			status.Clients.Errors = ErrorCount{total, "commands are denied"}
+			total += map[rune]uint64{'e': 10, 'l': 10, 'b': 10, '1': 1}[poll]
+			status.Clients = Clients{Errors: ErrorCount{total, "commands are denied"}}
+			if poll == 'l' {
+				status.Clients.Active, status.Clients.Waiting = 5, 5
+			}
 			if poll == '?' {
 				status.Clients.Errors = ErrorCount{}
 			}
