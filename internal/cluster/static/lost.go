@@ -246,7 +246,7 @@ func (s *Files) Missed(table *catalog.View) (all []problem.Problem) {
 			row, name = problem.DomainLost, name+"."+l.Source
 		}
 		if isMissed && table.Name(name) == nil {
-			all = append(all, row.With(problem.LostNames{Source: l.Source, Name: name, Lost: len(l.Names), Had: l.Had}))
+			all = append(all, row.With(problem.LostNames{Source: l.Source, Name: name, Lost: len(l.Names), Had: l.Had, Since: l.missedSince()}))
 		}
 	}
 	return all

@@ -47,7 +47,12 @@ func TestLostNames(t *testing.T) {
 			t.Errorf("%v allocations", n)
 		}
 		problemtest.Want(t, missed, "names-lost 4 of 4 names, such as b")
-		time.Sleep(missedFor + time.Second)
+		asked := time.Now()
+		time.Sleep(4 * time.Second)
+		if since := missed()[0].Since; since.Sub(asked).Abs() > time.Millisecond {
+			t.Errorf("it dates from %v, and a client asked at %v", since, asked)
+		}
+		time.Sleep(missedFor)
 		problemtest.Want(t, missed)
 		time.Sleep(rememberFor)
 		s.NoteUnresolved(b)

@@ -50,7 +50,7 @@ var (
 			"no strangers are in it. With that key, refusing other clients is intended.",
 	})
 	LockedOut = Define[Lockout](Row{
-		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, EndsLate: true,
+		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, NoticedLate: true, EndsLate: true,
 		Title: "since a change of {key}, DNS on {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
 		Remedy: "Correct {key} in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
 	})
@@ -414,6 +414,7 @@ type (
 	LostNames struct {
 		Source, Name string
 		Lost, Had    int
+		Since        time.Time
 	}
 	// LostService is a service that has left the table. It is no Alias: it has no state any more, so the problem degrades the resolver.
 	LostService struct {
