@@ -112,8 +112,8 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 		c.committedAt = now
 	}
 	c.errors = c.errors.after(s.Clients.Errors, s.Writable && c.hasCommitted(s), now)
-	if c.explainsErrors(s) { // otherwise they would outlast their cause, as a problem of their own
-		c.errors = errorWatch{count: c.errors.count, normal: c.errors.normal}
+	if c.explainsErrors(s) {
+		c.errors.postpone(now)
 	}
 	clients, isFull := s.Clients, s.Clients.Full != ""
 	c.Clients = clients

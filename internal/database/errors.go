@@ -100,14 +100,26 @@ func (w *errorWatch) judgeSeries(now time.Time) {
 	if w.writes[0].After(since) {
 		since = w.writes[0]
 	}
-	hasEndedWrites := s.isSuspect && since.Sub(s.first) < errorsPause
 	switch hasPaused, areSeveral := now.Sub(s.last) >= errorsPause, s.errors >= severalErrors; {
-	case hasEndedWrites && areSeveral && s.last.Sub(since) >= errorsPause:
+	case w.hasEndedWrites() && areSeveral && s.last.Sub(since) >= errorsPause:
 		w.problem = ClientErrors{Since: since, What: w.count.What}
 	case hasPaused && areSeveral:
 		w.series, w.normal = errorSeries{}, now
 	case hasPaused:
 		w.series = errorSeries{}
+	}
+}
+
+// hasEndedWrites reports whether steady writes have ended with the beginning of the series.
+func (w *errorWatch) hasEndedWrites() bool {
+	return w.series.isSuspect && w.writes[0].Sub(w.series.first) < errorsPause
+}
+
+// postpone lets errors that have ended the writes begin anew, since something else explains them so far.
+// So they neither outlast that cause by a moment, as a problem of their own, nor hide behind it if they go on.
+func (w *errorWatch) postpone(now time.Time) {
+	if w.hasEndedWrites() || !w.problem.Since.IsZero() {
+		w.series, w.problem = errorSeries{first: now, last: now, isSuspect: true}, ClientErrors{}
 	}
 }
 

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"murakumo/internal/core/problem"
 )
 
 // TestErrors has a poll each second. Before it, clients have written (w), got errors (e), one error (1), both (b), or
-// neither (.). At l, they get errors behind a lock. At ?, the server has sent no count.
-// E is a poll after which the errors are a problem.
+// neither (.). At ?, the server has sent no count. They also get errors behind a lock (l), at a server that is full (f),
+// takes no writes (r) or shuts them out (s), and while commits wait for a replica (a). E is a poll after which the errors are a problem.
 func TestErrors(t *testing.T) {
 	for name, test := range map[string]struct{ polls, want string }{
 		"errors take the place of writes":         {"wwwweeeeeww", ".......EEE."},
@@ -28,20 +30,40 @@ func TestErrors(t *testing.T) {
 		"a short burst":                           {"wwwweee....", "..........."},
 		"an idle database is no failing client":   {"wwww......", ".........."},
 		"a lock is the reason":                    {"wwwwllllllllebw", "..............."},
+		"a full server is the reason":             {"wwwwffffffebw", "............."},
+		"a read-only server is the reason":        {"wwwwrrrrrrebw", "............."},
+		"a lockout is the reason":                 {"wwwwssssssebw", "............."},
+		"a missing replica is the reason":         {"wwwwaaaaaaaaebw", "..............."},
+		"the errors outlast a full server":        {"wwwweeeeefeeeeeeee", ".......EEE....EEEE"},
+		"a full server leaves errors normal":      {"wwwwbbbbbbfwwwwwweeeeee", "......................."},
 	} {
 		var c Congestion
-		status, total, got := Status{Up: true, Writable: true}, uint64(1000), ""
+		var offset, total uint64
+		got := ""
 		for i, poll := range test.polls {
 			if strings.ContainsRune("wb", poll) {
-				status.Offset++
+				offset++
 			}
-			total += map[rune]uint64{'e': 10, 'l': 10, 'b': 10, '1': 1}[poll]
-			status.Clients = Clients{Errors: ErrorCount{total, "commands are denied"}}
-			if poll == 'l' {
-				status.Clients.Active, status.Clients.Waiting = 5, 5
+			if poll == '1' {
+				total++
+			} else if !strings.ContainsRune("w.?", poll) {
+				total += 10
 			}
-			if poll == '?' {
+			status := Status{Up: true, Writable: true, Clients: Clients{Errors: ErrorCount{total, "commands are denied"}}}
+			status.Offset = offset
+			switch poll {
+			case '?':
 				status.Clients.Errors = ErrorCount{}
+			case 'l':
+				status.Clients.Active, status.Clients.Waiting = 5, 5
+			case 'f':
+				status.Clients.Full = "max_connections is reached"
+			case 'r':
+				status.NoWrites = problem.Faults{{}}
+			case 's':
+				status.ShutsOut = problem.Faults{{}}
+			case 'a':
+				status.PendingAcks = "the same commits"
 			}
 			if c = c.After(status, time.Unix(int64(1000+i), 0)); c.Errors().Since.IsZero() {
 				got += "."

@@ -43,16 +43,18 @@ func TestLostNames(t *testing.T) {
 			s.NoteUnresolved([]byte(other))
 		}
 		problemtest.Want(t, missed)
+		time.Sleep(time.Minute)
 		if n := testing.AllocsPerRun(10, func() { s.NoteUnresolved(b) }); n > 0 {
 			t.Errorf("%v allocations", n)
 		}
 		problemtest.Want(t, missed, "names-lost 4 of 4 names, such as b")
 		asked := time.Now()
 		time.Sleep(4 * time.Second)
+		s.NoteUnresolved(b)
 		if since := missed()[0].Since; since.Sub(asked).Abs() > time.Millisecond {
 			t.Errorf("it dates from %v, and a client asked at %v", since, asked)
 		}
-		time.Sleep(missedFor)
+		time.Sleep(missedFor + time.Second)
 		problemtest.Want(t, missed)
 		time.Sleep(rememberFor)
 		s.NoteUnresolved(b)
