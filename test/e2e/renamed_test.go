@@ -3,6 +3,7 @@ package e2e
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -47,6 +48,10 @@ alias: [{name: %s}]
 	}
 	const warning = "queries come to resolver for api, which no longer resolves"
 	expect("NOERROR", "OK: ")
+	wait(t, "the first look of the daemon", settle, func() string { // a service that is gone by then has no history
+		journal, _ := os.ReadFile(filepath.Join(app.dir, "lib/murakumo/journal.jsonl"))
+		return contains(string(journal), `"names":["api"]`)
+	})
 	rename("apii")
 	expect("NXDOMAIN", warning)
 	wait(t, "why", settle, func() string { return contains(mrkmctl("why", "api.corp.example"), warning) })
