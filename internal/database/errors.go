@@ -35,11 +35,12 @@ const (
 
 // errorWatch follows an [ErrorCount] from poll to poll.
 type errorWatch struct {
-	count   ErrorCount
-	writes  [steadyPolls]time.Time // the latest polls that have shown a write, the newest first
-	series  errorSeries
-	normal  time.Time // when errors were last found to be normal
-	problem ClientErrors
+	count     ErrorCount
+	writes    [steadyPolls]time.Time // the latest polls that have shown a write, the newest first
+	series    errorSeries
+	normal    time.Time // when errors were last found to be normal
+	problem   ClientErrors
+	explained time.Time // the last poll at which something else was the reason why clients fail
 }
 
 // errorSeries are errors without a pause. The zero value: there is none.
@@ -115,12 +116,16 @@ func (w *errorWatch) hasEndedWrites() bool {
 	return w.series.isSuspect && w.writes[0].Sub(w.series.first) < errorsPause
 }
 
-// postpone lets errors that have ended the writes begin anew, since something else explains them so far.
-// So they neither outlast that cause by a moment, as a problem of their own, nor hide behind it if they go on.
-func (w *errorWatch) postpone(now time.Time) {
-	if w.hasEndedWrites() || !w.problem.Since.IsZero() {
-		w.series, w.problem = errorSeries{first: now, last: now, isSuspect: true}, ClientErrors{}
+// unexplained returns the problem as far as no other cause explains it. Errors that outlast such a cause by a moment
+// belong to it, and those that go on do not hide behind it.
+func (w errorWatch) unexplained() ClientErrors {
+	switch {
+	case w.problem.Since.IsZero(), w.series.last.Sub(w.explained) < errorsPause:
+		return ClientErrors{}
+	case w.explained.After(w.problem.Since):
+		return ClientErrors{Since: w.explained, What: w.problem.What}
 	}
+	return w.problem
 }
 
 // explainsErrors reports whether the polls show why clients fail.
@@ -129,4 +134,4 @@ func (c Congestion) explainsErrors(s Status) bool {
 }
 
 // Errors returns those that have taken the place of writes, and go on.
-func (c Congestion) Errors() ClientErrors { return c.errors.problem }
+func (c Congestion) Errors() ClientErrors { return c.errors.unexplained() }

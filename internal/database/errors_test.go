@@ -10,7 +10,8 @@ import (
 
 // TestErrors has a poll each second. Before it, clients have written (w), got errors (e), one error (1), both (b), or
 // neither (.). At ?, the server has sent no count. They also get errors behind a lock (l), at a server that is full (f),
-// takes no writes (r) or shuts them out (s), and while commits wait for a replica (a). E is a poll after which the errors are a problem.
+// takes no writes (r) or shuts them out (s), and while commits wait for a replica (a). At F they also write, and at R they get
+// no errors. E is a poll after which the errors are a problem.
 func TestErrors(t *testing.T) {
 	for name, test := range map[string]struct{ polls, want string }{
 		"errors take the place of writes":         {"wwwweeeeeww", ".......EEE."},
@@ -36,17 +37,20 @@ func TestErrors(t *testing.T) {
 		"a missing replica is the reason":         {"wwwwaaaaaaaaebw", "..............."},
 		"the errors outlast a full server":        {"wwwweeeeefeeeeeeee", ".......EEE....EEEE"},
 		"a full server leaves errors normal":      {"wwwwbbbbbbfwwwwwweeeeee", "......................."},
+		"rare errors outlast a full server":       {"wwwweeee...e...f...e...e...e", ".......EEEEEEEEE.......EEEEE"},
+		"errors are normal at a full server":      {"wwwwFFFFFFFFFFeeeeeeee", "......................"},
+		"a read-only server keeps no error":       {"wwww1RRRRRRRRRRRReeeeeee", "........................"},
 	} {
 		var c Congestion
 		var offset, total uint64
 		got := ""
 		for i, poll := range test.polls {
-			if strings.ContainsRune("wb", poll) {
+			if strings.ContainsRune("wbF", poll) {
 				offset++
 			}
 			if poll == '1' {
 				total++
-			} else if !strings.ContainsRune("w.?", poll) {
+			} else if !strings.ContainsRune("w.?R", poll) {
 				total += 10
 			}
 			status := Status{Up: true, Writable: true, Clients: Clients{Errors: ErrorCount{total, "commands are denied"}}}
@@ -56,9 +60,9 @@ func TestErrors(t *testing.T) {
 				status.Clients.Errors = ErrorCount{}
 			case 'l':
 				status.Clients.Active, status.Clients.Waiting = 5, 5
-			case 'f':
+			case 'f', 'F':
 				status.Clients.Full = "max_connections is reached"
-			case 'r':
+			case 'r', 'R':
 				status.NoWrites = problem.Faults{{}}
 			case 's':
 				status.ShutsOut = problem.Faults{{}}
