@@ -14,7 +14,7 @@ import (
 // A single one can be a lost packet, or the last moment of a move.
 const ConfirmingFailures = 2
 
-// failuresBeyondChance is how many wrong answers in a row each host has to get for an outage, if they have come by chance lately.
+// failuresBeyondChance is how many wrong answers in a row each host has to get for an outage, if they can come by chance.
 // With one of two backends broken, two hosts get two in a row every few seconds.
 const failuresBeyondChance = 4
 
@@ -130,7 +130,8 @@ func (c ClientCheck) failure(row problem.Typed[problem.Tests], shown Test, named
 func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
 	counting := selectTests(c.Tests, Test.counts)
 	isUnproved := func(t Test) bool { return t.Answered && t.Failures < failuresBeyondChance }
-	if !c.IsErratic || c.HasSuccess() || !slices.ContainsFunc(counting, isUnproved) {
+	answersVary := c.IsErratic || len(c.Listeners) > 0 // each test can get another backend
+	if !answersVary || c.HasSuccess() || !slices.ContainsFunc(counting, isUnproved) {
 		return since, false
 	}
 	return datingTest(counting).Since, true

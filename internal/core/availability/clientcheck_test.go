@@ -91,3 +91,20 @@ func TestSuccessDisprovesAnUnboundPort(t *testing.T) {
 		t.Errorf("the problems are %+v", all)
 	}
 }
+
+// The first wrong answers through a listener can all be those of one broken backend. Silence is no such chance.
+func TestWrongAnswersThroughListener(t *testing.T) {
+	for name, c := range map[string]struct {
+		test   Test
+		isDown bool
+	}{
+		"three wrong answers": {Test{Proven: true, Failures: 3, Answered: true}, false},
+		"four wrong answers":  {Test{Proven: true, Failures: 4, Answered: true}, true},
+		"two timeouts":        {Test{Proven: true, Failures: 2}, true},
+	} {
+		tested := ClientCheck{Alias: "web", Listeners: []string{"front"}, Tests: []Test{c.test, c.test}}
+		if tested.IsDown() != c.isDown || len(tested.Problems()) != 1 {
+			t.Errorf("%s: the problems are %+v", name, tested.Problems())
+		}
+	}
+}

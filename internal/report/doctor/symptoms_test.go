@@ -155,7 +155,7 @@ func TestMoveAfterErrorAnswer(t *testing.T) {
 // A wrong answer through a listener is that of a backend, which the standbys may share.
 func TestAdviceForAnswerOfBackend(t *testing.T) {
 	s := newStory(t)
-	tests := []availability.Test{{Proven: true, Failures: 2, Answered: true}, {Proven: true, Failures: 2, Answered: true}}
+	tests := []availability.Test{{Proven: true, Failures: 4, Answered: true}, {Proven: true, Failures: 4, Answered: true}}
 	s.host("web-1").Facts.Problems = availability.ClientCheck{Alias: "shop", Listeners: []string{"front"}, Tests: tests}.Problems()
 	s.outcome()
 	advice := strings.Join(Assess(s.Cluster).Verdict().Explanation(), "\n")
