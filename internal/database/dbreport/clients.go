@@ -43,7 +43,7 @@ var (
 	failsWriters = Define[problem.AliasDetail](problem.Row{
 		Code: "writers-fail", Severity: problem.Warning, Clients: problem.SomeClients, EndsLate: true,
 		Title: "clients of {alias} on {host} no longer write, and get errors", Reason: "{detail}",
-		Remedy: "Look for a changed password, permission or table. The application has the errors, and so may the log of the server, or ACL LOG of Redis.",
+		Remedy: "Look for a changed password, permission or table, or a setting that makes clients read-only. The application has the errors, and so may the log of the server.",
 	})
 )
 
