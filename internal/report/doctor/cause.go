@@ -24,6 +24,10 @@ func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, i
 	isLate := func(c roster.Candidate) bool { return x.wasLostDuring(outage, c) }
 	late := addresses(s.Select(isLate))
 	faults := suspects(impacts).without(late).withoutSequels()
+	lastServer := faults.failures().on(x.servedUntil(outage))
+	if lastServer != nil && !s.HasDuty() { // all its hosts count as active, also one that died long before
+		return lastServer
+	}
 
 	active := s.Select(func(c roster.Candidate) bool { return c.Role == roster.Active })
 	if f := cmp.Or(faults.on(addresses(s.Select(s.IsLastActive))), faults.on(addresses(active))); f != nil {
@@ -36,7 +40,7 @@ func (x *search) causeOfOutage(s roster.Service, outage availability.Standing, i
 
 	stopped := s.Select(func(c roster.Candidate) bool { return isStopNear(outage.Since, c) })
 	stoppedAtOnce := slices.ContainsFunc(stopped, func(c roster.Candidate) bool { return !x.isDuring(outage, c.Since) })
-	clues := []*fault{faults.failures().on(x.servedUntil(outage))}
+	clues := []*fault{lastServer}
 	if !stoppedAtOnce && (!outage.OrEarlier || len(stopped) > 0) { // an older outage has an older cause, which is no later stop
 		clues = append(clues, faults.checkFailedAt(outage.Since))
 	}

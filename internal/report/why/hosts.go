@@ -269,10 +269,14 @@ func (t *timeline) crashes() (all []*Incident) {
 			in.span = in.join(down)
 			continue
 		}
-		all = append(all, &Incident{
-			Title: t.short(why), Again: []string{t.fill(words[why.Code].again, why, "")}, Times: 1,
+		in := &Incident{
+			Title: t.short(why), Again: []string{t.fill(words[why.Code].again, why, "")}, Times: 1, AtMost: r.signed,
 			span: down, kind: string(why.Code), node: why.Node, absent: []netip.Addr{e.Node},
-		})
+		}
+		if in.AtMost {
+			in.Title += " (dated from the last sign of life)"
+		}
+		all = append(all, in)
 	}
 	return all
 }

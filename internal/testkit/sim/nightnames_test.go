@@ -321,3 +321,21 @@ func TestRandomNightOfName(t *testing.T) {
 		n.pass()
 	})
 }
+
+// One host dies, and the other one serves until its check fails. That check has begun the outage.
+// The crash is dated only by a sign of life, and the history says so.
+func TestNameFailsLongAfterLoss(t *testing.T) {
+	nightOfName(t, pairAndThird, func(n *night) {
+		off := n.inject(powerLoss, n.Hosts[0])
+		n.watch(25 * time.Second)
+		crash := n.inject(serviceCrash, n.Hosts[1])
+		n.watch(12 * time.Second)
+		for _, h := range n.Hosts[1:] {
+			wantWords(n.t, diagnosis(n.t, h).Text(), "is DOWN: the check of", "stays down: server-01 is dead")
+		}
+		n.repair(crash)
+		n.repair(off)
+		n.watch(15 * time.Second)
+		n.wantHistory("lost power (dated from the last sign of life)")
+	})
+}
