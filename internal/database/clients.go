@@ -113,7 +113,7 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	}
 	c.errors = c.errors.after(s.Clients.Errors, s.Writable && c.hasCommitted(s), now)
 	if c.explainsErrors(s) {
-		c.errors.explained = now
+		c.errors.explain(now)
 	}
 	clients, isFull := s.Clients, s.Clients.Full != ""
 	c.Clients = clients

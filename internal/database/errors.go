@@ -1,6 +1,9 @@
 package database
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file notices that the application gets errors where it used to write. No check has to use its login, or its tables.
 //
@@ -35,20 +38,23 @@ const (
 
 // errorWatch follows an [ErrorCount] from poll to poll.
 type errorWatch struct {
-	count     ErrorCount
-	writes    [steadyPolls]time.Time // the latest polls that have shown a write, the newest first
-	series    errorSeries
-	normal    time.Time // when errors were last found to be normal
-	problem   ClientErrors
-	explained time.Time // the last poll at which something else was the reason why clients fail
+	count   ErrorCount
+	writes  [steadyPolls]time.Time // the latest polls that have shown a write, the newest first
+	series  errorSeries
+	normal  time.Time // when errors were last found to be normal
+	problem ClientErrors
 }
 
 // errorSeries are errors without a pause. The zero value: there is none.
 type errorSeries struct {
 	first, last time.Time // the polls that have found more errors
-	errors      uint64
-	isSuspect   bool // it began beside steady writes, and errors were rare
+	explained   time.Time // the last poll at which they had another cause
+	errors      uint64    // since then
+	isSuspect   bool      // it began beside steady writes, and errors were rare
+	harmsSince  time.Time // the beginning of its latest problem, also if another cause has replaced that
 }
+
+func (s errorSeries) hasHarmed() bool { return !s.harmsSince.IsZero() }
 
 func (w errorWatch) after(count ErrorCount, hasWritten bool, now time.Time) errorWatch {
 	if count.What == "" { // this poll has no count
@@ -67,10 +73,10 @@ func (w errorWatch) after(count ErrorCount, hasWritten bool, now time.Time) erro
 	w.count = count
 	switch {
 	case w.series.first.IsZero():
+	case w.series.hasHarmed() && w.isOver(now):
+		w.series, w.problem = errorSeries{}, ClientErrors{}
 	case w.problem.Since.IsZero():
 		w.judgeSeries(now)
-	case w.isOver(now):
-		w.series, w.problem = errorSeries{}, ClientErrors{}
 	}
 	return w
 }
@@ -78,7 +84,7 @@ func (w errorWatch) after(count ErrorCount, hasWritten bool, now time.Time) erro
 // isOver reports whether the problem has ended. A single write between errors can be that of another client.
 func (w *errorWatch) isOver(now time.Time) bool {
 	quiet := now.Sub(w.series.last)
-	writesSteadily := w.writesSince(w.problem.Since) && w.writesSince(now.Add(-steadyWithin))
+	writesSteadily := w.writesSince(w.series.harmsSince) && w.writesSince(now.Add(-steadyWithin))
 	writesInstead := w.writes[1].After(w.series.last) || !w.writes[0].Before(w.series.last) && quiet >= errorsPause
 	return writesSteadily || writesInstead || quiet >= clientsGiveUp
 }
@@ -97,13 +103,11 @@ func (w *errorWatch) addErrors(n uint64, now time.Time) {
 
 // judgeSeries makes a series a problem, or ends it.
 func (w *errorWatch) judgeSeries(now time.Time) {
-	s, since := w.series, w.series.first
-	if w.writes[0].After(since) {
-		since = w.writes[0]
-	}
-	switch hasPaused, areSeveral := now.Sub(s.last) >= errorsPause, s.errors >= severalErrors; {
+	s := w.series
+	since := slices.MaxFunc([]time.Time{s.first, s.explained, w.writes[0]}, time.Time.Compare)
+	switch hasPaused, areSeveral := !s.hasHarmed() && now.Sub(s.last) >= errorsPause, s.errors >= severalErrors; {
 	case w.hasEndedWrites() && areSeveral && s.last.Sub(since) >= errorsPause:
-		w.problem = ClientErrors{Since: since, What: w.count.What}
+		w.problem, w.series.harmsSince = ClientErrors{Since: since, What: w.count.What}, since
 	case hasPaused && areSeveral:
 		w.series, w.normal = errorSeries{}, now
 	case hasPaused:
@@ -113,19 +117,15 @@ func (w *errorWatch) judgeSeries(now time.Time) {
 
 // hasEndedWrites reports whether steady writes have ended with the beginning of the series.
 func (w *errorWatch) hasEndedWrites() bool {
-	return w.series.isSuspect && w.writes[0].Sub(w.series.first) < errorsPause
+	return w.series.hasHarmed() || w.series.isSuspect && w.writes[0].Sub(w.series.first) < errorsPause
 }
 
-// unexplained returns the problem as far as no other cause explains it. Errors that outlast such a cause by a moment
-// belong to it, and those that go on do not hide behind it.
-func (w errorWatch) unexplained() ClientErrors {
-	switch {
-	case w.problem.Since.IsZero(), w.series.last.Sub(w.explained) < errorsPause:
-		return ClientErrors{}
-	case w.explained.After(w.problem.Since):
-		return ClientErrors{Since: w.explained, What: w.problem.What}
+// explain notes that something else is the reason why clients fail. Errors that have ended the writes are then counted anew.
+// So they neither outlast that cause by a moment, as a problem of their own, nor hide behind it if they go on.
+func (w *errorWatch) explain(now time.Time) {
+	if w.hasEndedWrites() {
+		w.series.explained, w.series.errors, w.problem = now, 0, ClientErrors{}
 	}
-	return w.problem
 }
 
 // explainsErrors reports whether the polls show why clients fail.
@@ -134,4 +134,4 @@ func (c Congestion) explainsErrors(s Status) bool {
 }
 
 // Errors returns those that have taken the place of writes, and go on.
-func (c Congestion) Errors() ClientErrors { return c.errors.unexplained() }
+func (c Congestion) Errors() ClientErrors { return c.errors.problem }

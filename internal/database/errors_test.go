@@ -40,6 +40,9 @@ func TestErrors(t *testing.T) {
 		"rare errors outlast a full server":       {"wwwweeee...e...f...e...e...e", ".......EEEEEEEEE.......EEEEE"},
 		"errors are normal at a full server":      {"wwwwFFFFFFFFFFeeeeeeee", "......................"},
 		"a read-only server keeps no error":       {"wwww1RRRRRRRRRRRReeeeeee", "........................"},
+		"one error after a read-only time":        {"wwwwrrrrrrrr....1....", "....................."},
+		"writes resume beside errors":             {"wwwwrrrrrrrr.bbbww", ".................."},
+		"a short fault makes no errors normal":    {"wwwwrwwwwwweeeee", "..............EE"},
 	} {
 		var c Congestion
 		var offset, total uint64

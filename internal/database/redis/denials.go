@@ -16,7 +16,7 @@ func (conn *session) countDenials(info string) database.ErrorCount {
 	if !conn.wasRefused { // otherwise each poll adds one
 		codes = append(codes, "WRONGPASS")
 	}
-	denials := database.ErrorCount{What: "logins or commands are denied, as ACL LOG shows"}
+	denials := database.ErrorCount{What: "logins or commands are denied (ACL LOG may show which)"}
 	for _, code := range codes {
 		n, _ := parseNumber(strings.TrimPrefix(firstField(info, "errorstat_"+code), "count="))
 		denials.Total += n
