@@ -64,7 +64,7 @@ func TestHostReturnsWhileItsWitnessIsCutOff(t *testing.T) {
 		first := n.inject(switchFault, n.Hosts[0])
 		time.Sleep(5 * time.Second)
 		second := n.inject(cableLoss, n.Hosts[1])
-		time.Sleep(14 * time.Second)
+		time.Sleep(2 * gossipMisses) // the first host would yield to a second one that others still take for alive
 		n.repair(first)
 		time.Sleep(15 * time.Second)
 		n.repair(second)
