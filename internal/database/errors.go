@@ -120,8 +120,8 @@ func (w *errorWatch) hasEndedWrites() bool {
 	return w.series.hasHarmed() || w.series.isSuspect && w.writes[0].Sub(w.series.first) < errorsPause
 }
 
-// explain notes that something else is the reason why clients fail. Errors that have ended the writes are then counted anew.
-// So they neither outlast that cause by a moment, as a problem of their own, nor hide behind it if they go on.
+// explain notes that clients fail for another cause, such as a lock, and restarts the count of their errors.
+// Errors that end soon after that cause raise no problem. Those that go on do.
 func (w *errorWatch) explain(now time.Time) {
 	if w.hasEndedWrites() {
 		w.series.explained, w.series.errors, w.problem = now, 0, ClientErrors{}
