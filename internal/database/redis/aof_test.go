@@ -147,12 +147,6 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 		r.choose()
 		r.want("OK", "SET", "kept", "1")
 		file := filepath.Join(r.dir, firstPart)
-		ok(t, needs.Poll(func() error { // while a slow disk syncs, Redis confirms a write up to 2 s before it appends it
-			if text, err := os.ReadFile(file); !strings.Contains(string(text), "kept") {
-				return errors.Join(errors.New("the file lacks the write"), err)
-			}
-			return nil
-		}))
 		crash := func(tail string) {
 			r.kill()
 			text, err := os.ReadFile(file)
@@ -191,7 +185,7 @@ func TestDamagedAppendOnlyFile(t *testing.T) {
 func TestDiskFillsTwice(t *testing.T) {
 	needs.Root(t)
 	both(t, func(t *testing.T) {
-		r := prepare(t, 1, "appendonly yes")[0]
+		r := prepare(t, 1, "appendonly yes", "appendfsync everysec")[0] // with always, a full disk ends the server
 		disk := filepath.Join(r.dir, "disk")
 		r.append("dir " + disk)
 		ok(t, errors.Join(os.Mkdir(disk, 0o755), syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=8m")))

@@ -12,7 +12,7 @@ import (
 // and the other Redis is left alone.
 func TestPortIsTaken(t *testing.T) {
 	both(t, func(t *testing.T) {
-		r := newRedis(t, 1, "appendonly yes", "appendfsync always")[0]
+		r := newRedis(t, 1, "appendonly yes")[0]
 		r.choose()
 		own := r.poll().SystemID
 		r.kill()

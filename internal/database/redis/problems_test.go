@@ -35,7 +35,7 @@ func TestUsersOfTheManual(t *testing.T) {
 	ok(t, err)
 	users := regexp.MustCompile("(?m)^user default off[^`]*").Find(manual)
 	both(t, func(t *testing.T) {
-		r := prepare(t, 1, "appendonly yes", "appendfsync always", string(users))[0]
+		r := prepare(t, 1, "appendonly yes", string(users))[0]
 		r.user, r.password = "admin", "PASSWORD"
 		r.start()
 		r.choose()

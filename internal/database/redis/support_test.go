@@ -56,6 +56,10 @@ func newRedis(t *testing.T, n int, settings ...string) []*redis {
 	return all
 }
 
+// appendsAtOnce lets a test kill a server right after a write. With the default, everysec, a server whose last
+// sync has not ended confirms a write up to 2 s before it appends it, and kill -9 loses that write.
+const appendsAtOnce = "appendfsync always"
+
 // prepare is like newRedis, and starts nothing.
 func prepare(t *testing.T, n int, settings ...string) (all []*redis) {
 	t.Helper()
@@ -69,7 +73,7 @@ func prepare(t *testing.T, n int, settings ...string) (all []*redis) {
 	for i, h := range hosts {
 		r := &redis{t: t, log: new(logtest.Log), dir: openDir(t), host: h, port: port, password: "secret"}
 		r.config = filepath.Join(r.dir, "redis.conf")
-		lines := append([]string{"port " + port, "bind " + h, "dir " + r.dir, "logfile " + r.dir + "/log", "requirepass secret", "repl-diskless-sync-delay 0"}, settings...)
+		lines := append([]string{"port " + port, "bind " + h, "dir " + r.dir, "logfile " + r.dir + "/log", "requirepass secret", "repl-diskless-sync-delay 0", appendsAtOnce}, settings...)
 		ok(t, os.WriteFile(r.config, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 		r.Server = New(database.ServerOptions{ConfigFile: r.config, Alias: "cache", Self: addrs[i], Synchronous: 1, Log: r.log.Logger(), StateDir: t.TempDir(),
 			OtherHosts: func() []netip.Addr { return addrs }})
