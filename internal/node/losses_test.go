@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"murakumo/internal/config"
+	"murakumo/internal/report/doctor"
 	"murakumo/internal/serve/dns/dnstest"
 	"murakumo/internal/testkit/needs"
 )
@@ -83,6 +84,37 @@ func TestHostsFileEmptied(t *testing.T) {
 	awaitText(t, askAndExplain, "NXDOMAIN", missed+path+" no longer has: it has lost 2 of 2 names, such as m2", "Restore the names")
 	write(names)
 	awaitText(t, askAndExplain, "NOERROR", "!Restore the names")
+}
+
+// TestOneNameDeleted: that is routine, so it warns nobody. But who asks why that name fails gets the answer.
+func TestOneNameDeleted(t *testing.T) {
+	needs.Long(t)
+	begin, path := time.Now(), filepath.Join(t.TempDir(), "hosts")
+	write := func(text string) {
+		if err := os.WriteFile(path, []byte("10.0.9.1 m1\n10.0.9.2 m2\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("10.0.9.3 erp\n")
+	n := runWith(t, "host: 127.0.0.1, server-01\ndomain: example.com\ndomain-owned: true\nstatic: ["+path+"]\n")
+	askAndJudge := func() string {
+		r, err := dns.Exchange(new(dns.Msg).SetQuestion("erp.example.com.", dns.TypeA), netip.AddrPortFrom(dnstest.Loopback, n.config().Port).String())
+		if err != nil {
+			return err.Error()
+		}
+		verdict := n.Assess(t.Context()).Verdict()
+		return fmt.Sprintln(dns.RcodeToString[r.Rcode], verdict.Level, verdict.Text)
+	}
+	missed := "queries come to server-01 for erp, which " + path + " no longer has"
+	write("")
+	awaitText(t, askAndJudge, fmt.Sprint("NXDOMAIN ", doctor.LevelInfo), missed)
+	awaitText(t, func() string { return explanation(t, n, "erp") }, missed, "Restore the name there")
+	awaitText(t, func() string {
+		h, _ := n.History(t.Context(), "erp", begin)
+		return h.Text()
+	}, "perhaps an outage", missed)
+	write("10.0.9.3 erp\n")
+	awaitText(t, askAndJudge, "NOERROR", "!"+missed)
 }
 
 // TestDefaultRouteLost: the service is degraded, and stays where it is. A host that never had the route is fine.

@@ -120,7 +120,7 @@ func TestRows(t *testing.T) {
 func TestLateEndsAreMarked(t *testing.T) {
 	// Their owners end these only with the next test, or after a quiet time.
 	byOwner := []problem.Code{
-		"contested", "domains-fail", "fails-clients", "names-lost", "no-names", "no-names-below", "queries-fail", "service-name-lost", "suffix-lost",
+		"contested", "domains-fail", "fails-clients", "name-lost", "names-lost", "no-names", "no-names-below", "queries-fail", "service-name-lost", "suffix-lost",
 		"unit-down", "unit-keeps-dying", "upstream-loop", "upstream-lost-names", "upstream-no-tcp", "upstream-rejects", "upstream-tls",
 	}
 	for _, code := range byOwner {

@@ -1,6 +1,7 @@
 package static
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,6 +27,8 @@ const (
 	missedFor = time.Minute
 	// maxExamples is how many names the text of a loss has.
 	maxExamples = 3
+	// maxSingleNames is how many names of small losses a host reports: those that clients have missed longest.
+	maxSingleNames = 10
 	// maxName is the longest name in bytes (RFC 1035 §2.3.4).
 	maxName = 255
 )
@@ -92,7 +95,7 @@ type lostName struct {
 	index int32
 }
 
-// watchedLoss is the loss of more than half of the names of a source, of the domain, or of a service.
+// watchedLoss is the loss of more than half of the names of a source, of one of its names, of the domain, or of a service.
 type watchedLoss struct {
 	Loss
 	at       time.Time
@@ -104,6 +107,23 @@ type watchedLoss struct {
 	firstAsked atomic.Int64
 }
 
+// isSmall reports whether the source has kept at least half of its names.
+func (l Loss) isSmall() bool { return 2*len(l.Names) <= l.Had }
+
+// watchIn adds the names of a loss to those that are watched. A large loss is one problem, and otherwise each name is one.
+func (l Loss) watchIn(names map[string]lostName) {
+	size := len(l.Names)
+	if l.isSmall() {
+		size = 1
+	}
+	for some := range slices.Chunk(l.Names, size) {
+		watched := &watchedLoss{Loss: Loss{Source: l.Source, Names: some, Had: l.Had}, at: time.Now()}
+		for i, name := range some {
+			names[name] = lostName{watched, int32(i)}
+		}
+	}
+}
+
 // isMissed reports whether clients still ask for its names.
 func (l *watchedLoss) isMissed() bool {
 	asked, age := time.Duration(l.asked.Load()), time.Since(l.at)
@@ -113,7 +133,7 @@ func (l *watchedLoss) isMissed() bool {
 // missedSince returns when clients began to ask.
 func (l *watchedLoss) missedSince() time.Time { return l.at.Add(time.Duration(l.firstAsked.Load())) }
 
-// noteLosses tells what a change has taken away, and remembers the large losses. domain is the one before it. Callers hold mu.
+// noteLosses tells what a change has taken away, and remembers it. domain is the one before it. Callers hold mu.
 func (s *Files) noteLosses(before, after *Names, domain string) {
 	s.inUse.Store(s.cfg)
 	next := &lostNames{names: map[string]lostName{}, former: map[string]lostName{}}
@@ -130,23 +150,16 @@ func (s *Files) noteLosses(before, after *Names, domain string) {
 		if s.OnLoss != nil {
 			s.OnLoss(l)
 		}
-		if 2*len(l.Names) <= l.Had {
-			continue
-		}
-		large := &watchedLoss{Loss: l, at: time.Now()}
-		for i, name := range l.Names {
-			next.names[name] = lostName{large, int32(i)}
-		}
+		l.watchIn(next.names)
 	}
 	s.noteDomain(next.former, domain)
+	watched := map[*watchedLoss]bool{}
 	for _, names := range []map[string]lostName{next.names, next.former} {
 		for _, n := range names {
-			if !slices.Contains(next.losses, n.loss) {
-				next.losses = append(next.losses, n.loss)
-			}
+			watched[n.loss] = true
 		}
 	}
-	if next.losses == nil {
+	if next.losses = slices.Collect(maps.Keys(watched)); next.losses == nil {
 		next = nil
 	}
 	s.lost.Store(next)
@@ -233,21 +246,34 @@ func textOf(question []byte, buf *[maxName]byte) []byte {
 	return buf[1:end]
 }
 
-// Missed returns the large losses for whose names clients ask in vain. A name that the table has again does not count.
+// Missed returns the losses for whose names clients ask in vain. A name that the table has again does not count.
 func (s *Files) Missed(table *catalog.View) (all []problem.Problem) {
 	lost := s.lost.Load()
 	if lost == nil {
 		return nil
 	}
+	var single []problem.LostNames
 	for _, l := range lost.losses {
-		isMissed, name := l.isMissed(), l.Names[l.askedFor.Load()]
-		row := problem.NamesLost
+		if !l.isMissed() {
+			continue
+		}
+		missed := problem.LostNames{Source: l.Source, Name: l.Names[l.askedFor.Load()], Lost: len(l.Names), Had: l.Had, Since: l.missedSince()}
 		if l.isDomain {
-			row, name = problem.DomainLost, name+"."+l.Source
+			missed.Name += "." + l.Source
 		}
-		if isMissed && table.Name(name) == nil {
-			all = append(all, row.With(problem.LostNames{Source: l.Source, Name: name, Lost: len(l.Names), Had: l.Had, Since: l.missedSince()}))
+		switch {
+		case table.Name(missed.Name) != nil:
+		case l.isDomain:
+			all = append(all, problem.DomainLost.With(missed))
+		case l.isSmall():
+			single = append(single, missed)
+		default:
+			all = append(all, problem.NamesLost.With(missed))
 		}
+	}
+	slices.SortFunc(single, func(a, b problem.LostNames) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
+	for _, missed := range single[:min(len(single), maxSingleNames)] {
+		all = append(all, problem.NameLost.With(missed))
 	}
 	return all
 }

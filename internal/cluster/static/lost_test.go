@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/testkit/problemtest"
 )
 
-// TestLostNames: each loss is told. It is a problem only if it is large, and while clients ask for its names.
+// TestLostNames: each loss is told. It is a problem only while clients ask for its names.
 func TestLostNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told string
@@ -35,11 +35,15 @@ func TestLostNames(t *testing.T) {
 		a, b := []byte("\x01a\x00"), []byte("\x01B\x07example\x03COM\x00\x00\x01")
 		change("", "a", "b", "c", "d", "e")
 		change("the key static has lost 1 of 5 names: a", "b", "c", "d", "e")
-		s.NoteUnresolved(a)
 		problemtest.Want(t, missed)
+		s.NoteUnresolved(a)
+		problemtest.Want(t, missed, "name-lost for a, which the key static no longer has")
+		change("", "a", "b", "c", "d", "e")
+		problemtest.Want(t, missed)
+		change("the key static has lost 1 of 5 names: a", "b", "c", "d", "e")
 
 		change("the key static has lost 4 of 4 names: b, c, d and 1 more")
-		for _, other := range []string{"", "\x00", "\x3fb", "\x01b", "\x01b\x03org\x00", string(a)} {
+		for _, other := range []string{"", "\x00", "\x3fb", "\x01b", "\x01b\x03org\x00"} {
 			s.NoteUnresolved([]byte(other))
 		}
 		problemtest.Want(t, missed)

@@ -132,6 +132,13 @@ var (
 		Remedy: "Set domain: {source} in the file there again, and reload. " +
 			"If the change was intended, correct the clients and checks that send them. This warning ends a minute after their last query, and a day after the change at the latest.",
 	})
+	// Operators delete single names all the time, and something may go on asking for them. So it is no warning.
+	NameLost = Define[LostNames](Row{
+		Code: "name-lost", Kind: KindConfiguration, Severity: Info, MayHarm: true, Spread: Shared, EndsLate: true,
+		Title: "queries come to {host} for {name}, which {source} no longer has",
+		Remedy: "Restore the name there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
+			"If that was intended, correct the clients and checks that send them. This ends a minute after their last query, and a day after the change at the latest.",
+	})
 	ServiceLost = Define[LostService](Row{
 		Code: "service-name-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
 		Title: "queries come to {host} for {service}, which no longer resolves", Reason: "the last host of that service has removed or renamed it",

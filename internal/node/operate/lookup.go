@@ -84,7 +84,7 @@ func (c *Commands) unknown(ctx context.Context, text string) error {
 	a, name := c.Assess(ctx), c.bare(catalog.LowerName(text))
 	for _, f := range a.Findings() {
 		isDeleted := f.Code == problem.Deleted.Code && f.Alias == name
-		isLost := f.Code == problem.ServiceLost.Code && f.Arguments["service"] == name
+		isLost := f.Code == problem.ServiceLost.Code && f.Arguments["service"] == name || f.Code == problem.NameLost.Code && f.Arguments["name"] == name
 		if isDeleted || isLost {
 			return control.Errorf(control.NotFound, "no host serves %s: %s. %s", name, f.Text, f.Remedy)
 		}

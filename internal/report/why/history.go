@@ -158,7 +158,7 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	}
 	for _, trouble := range t.untold(troubles) {
 		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
-		hitsName := p.Alias != "" && stories[0].dutiless && trouble.failsAllNames()
+		hitsName := p.Alias != "" && stories[0].dutiless && trouble.failsName(p.Alias)
 		if hitsName || !ofOther && slices.ContainsFunc(trouble.hosts, has) {
 			in := t.troubleIncident(trouble, stories)
 			in.Unsure = in.Unsure || hitsName || trouble.MayHarm && (p.Alias == "" || trouble.Alias == p.Alias)
@@ -169,8 +169,9 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 	return all
 }
 
-// failsAllNames reports whether a resolver has had clients that got no name of the table. It need not be on a host of their service.
-func (p *trouble) failsAllNames() bool {
+// failsName reports whether a resolver has had clients that did not get a name, or no name of the table. It need not be on a host of their service.
+func (p *trouble) failsName(name string) bool {
+	isLost := (p.Code == problem.NameLost.Code || p.Code == problem.NamesLost.Code) && p.Arguments["name"] == name
 	isFormerDomain := p.Code == problem.NamesLost.Code && strings.HasSuffix(p.Arguments["name"], "."+p.Arguments["source"])
-	return isFormerDomain || p.Code == problem.LockedOut.Code && p.Arguments["key"] == "allow-query"
+	return isLost || isFormerDomain || p.Code == problem.LockedOut.Code && p.Arguments["key"] == "allow-query"
 }
