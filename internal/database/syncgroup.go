@@ -40,6 +40,16 @@ func (g SyncGroup) AwaitedHosts(isAvailable func(netip.Addr) bool) []netip.Addr 
 	return unavailable
 }
 
+// AwaitedHosts returns [SyncGroup.AwaitedHosts] of the first group that has too few hosts available.
+func AwaitedHosts(groups []SyncGroup, isAvailable func(netip.Addr) bool) []netip.Addr {
+	for _, g := range groups {
+		if hosts := g.AwaitedHosts(isAvailable); hosts != nil {
+			return hosts
+		}
+	}
+	return nil
+}
+
 // Without returns the members except one.
 func (g SyncGroup) Without(host netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(g.Hosts), func(h netip.Addr) bool { return h == host })

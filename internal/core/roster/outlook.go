@@ -16,6 +16,8 @@ type Outlook struct {
 	Successors []Candidate
 	// Missing are the voters that a lost quorum lacks, apart from the hosts that were asked about.
 	Missing []Voter
+	// Awaited are the replicas for whose data a takeover waits. One of them, or the primary, is enough.
+	Awaited []Host
 	// WritesWait reports that a strict database keeps a primary, but too few replicas.
 	WritesWait bool
 	// Uncounted reports that another host serves now, and is only not counted on: see [Service.Needs].
@@ -38,17 +40,20 @@ const (
 	Takeover                 // a host that is ready would take over
 	Continues                // another host serves it already
 	Follows                  // one of the successors would take over, when another tool has chosen it
+	Waits                    // a host would begin to take over, and wait for the data of a replica
 )
 
 // String returns the word of the API.
 func (o Outcome) String() string {
-	return [...]string{"no-host", "no-quorum", "only-copy", "attempt", "takeover", "continues", "follows"}[o]
+	return [...]string{"no-host", "no-quorum", "only-copy", "attempt", "takeover", "continues", "follows", "waits"}[o]
 }
 
 // Data is what the primary of a replicated database demands of other hosts.
 type Data struct {
 	// OnlyCopy reports that it has transactions that no replica is known to have.
 	OnlyCopy bool
+	// Awaited are the missing replicas that may be the only ones to have acknowledged a commit.
+	Awaited []Host
 	// StrictAcks is how many replicas have to confirm a commit, however many are left.
 	StrictAcks int
 	// Confirming are the replicas that confirm its commits now.
@@ -85,6 +90,8 @@ func (s Service) Without(lost ...netip.Addr) Outlook {
 		return Outlook{Outcome: OnlyCopy}
 	case len(o.Successors) == 0:
 		return Outlook{Outcome: NoHost}
+	case len(s.Data.Awaited) > 0:
+		o.Outcome, o.Awaited = Waits, s.Data.Awaited
 	case o.Successors[0].Readiness == Ready && s.Follows():
 		o.Outcome = Follows
 	case o.Successors[0].Readiness == Ready:

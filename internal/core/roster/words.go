@@ -87,6 +87,8 @@ func (o Outlook) Text() string {
 		return "would have no working host"
 	case o.Outcome == OnlyCopy:
 		return "would have no host with all transactions"
+	case o.Outcome == Waits:
+		return "would wait for " + o.awaited() + ", which may have transactions that the other replicas lack"
 	case o.Outcome == Attempt:
 		if next.KeepsTurn || len(o.Successors) > 1 { // it need not be the only one
 			return turn + ", which is not ready"
@@ -112,6 +114,8 @@ func (o Outlook) Brief() string {
 		return "no host"
 	case o.Outcome == OnlyCopy:
 		return "only copy"
+	case o.Outcome == Waits:
+		return "waits for " + o.awaited()
 	case o.Outcome == Attempt:
 		return "doubtful"
 	case o.WritesWait:
@@ -122,4 +126,12 @@ func (o Outlook) Brief() string {
 		return "follows"
 	}
 	return "not needed"
+}
+
+func (o Outlook) awaited() string {
+	var names []string
+	for _, h := range o.Awaited {
+		names = append(names, h.Label())
+	}
+	return strings.Join(names, " or ")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 )
 
 // Role is the state of a host's database, in the words of operators and of the API.
@@ -86,6 +87,8 @@ type Summary struct {
 
 	// Earlier releases send none of the remaining fields.
 
+	// StoredGroups are the sync groups of a primary that a takeover goes by. They lag behind SyncReplicas.
+	StoredGroups []database.SyncGroup `json:"stored_groups,omitempty"`
 	// Starts reports that the daemon is starting the server, without an error so far.
 	Starts bool `json:"starts,omitempty"`
 	// Down reports that the server did not serve at the last poll. It can have a process.
@@ -176,6 +179,11 @@ func (d Summary) isAlone() bool { return d.Role == RolePrimary && d.Synchronous 
 
 // IsOnlyCopy reports whether a primary has transactions that no other host has, so that none can take over.
 func (d Summary) IsOnlyCopy() bool { return d.isAlone() || d.Role == RolePrimary && d.Needed }
+
+// IsIncomplete reports whether the host has no data that others could use.
+func (d Summary) IsIncomplete() bool {
+	return d.Unread || d.Role.Is(RoleNotAdopted, RoleEmpty, RoleCopying, RoleRepairing, RoleOut, RoleUnusable)
+}
 
 // isLax reports whether strict is not in effect yet, because too few replicas have followed.
 func (d Summary) isLax() bool { return d.Strict && d.Acks > 0 && d.Acks < d.Synchronous }

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -118,6 +119,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Faults.SyncGroup = s.AsPrimary.SyncFault
 	d.Strict = cfg.Strict
 	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
+	d.StoredGroups = slices.Clone(s.Lease.Topology.SyncGroups)
 	d.NoWrites = s.Server.NoWrites.String()
 	d.Faults.NoWrites = s.Server.NoWrites
 	d.CommitsWaitSince = s.Polls.Congestion.CommitsWaitSince()

@@ -56,14 +56,8 @@ func (t Topology) hasGroupWithoutAcks() bool {
 	return slices.ContainsFunc(t.SyncGroups, func(g database.SyncGroup) bool { return g.Acks == 0 })
 }
 
-// awaitedHosts returns [database.SyncGroup.AwaitedHosts] of the first group that has too few hosts available.
 func (t Topology) awaitedHosts(isAvailable func(netip.Addr) bool) []netip.Addr {
-	for _, g := range t.SyncGroups {
-		if hosts := g.AwaitedHosts(isAvailable); hosts != nil {
-			return hosts
-		}
-	}
-	return nil
+	return database.AwaitedHosts(t.SyncGroups, isAvailable)
 }
 
 // maxListed is how many hosts all sync groups may list together. The value of the lease has room

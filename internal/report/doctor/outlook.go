@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 )
 
@@ -43,6 +44,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 	}
 	primary := standings[at]
 	s.Data.OnlyCopy = primary.IsOnlyCopy()
+	s.Data.Awaited = x.awaitedReplicas(s.Name, s.Candidates[at].Address, primary.StoredGroups)
 	if primary.Strict {
 		s.Data.StrictAcks, s.Data.Confirming = primary.Acks, primary.Confirming
 	}
@@ -57,6 +59,28 @@ func (x *search) informed(s roster.Service) roster.Service {
 		}
 	}
 	return s
+}
+
+// awaitedReplicas returns those for which a takeover would wait without the primary, by the rule of the takeover itself.
+func (x *search) awaitedReplicas(alias string, primary netip.Addr, groups []database.SyncGroup) (all []roster.Host) {
+	canReport := func(a netip.Addr) bool {
+		h := x.hosts[a]
+		if a == primary || h == nil || !h.IsAlive() {
+			return false
+		}
+		d := h.Facts.Standings[alias]
+		return !d.Down && !d.IsIncomplete()
+	}
+	for _, a := range database.AwaitedHosts(groups, canReport) {
+		switch h := x.hosts[a]; {
+		case a == primary:
+		case h == nil:
+			all = append(all, roster.Host{Address: a})
+		default:
+			all = append(all, h.Host)
+		}
+	}
+	return all
 }
 
 // stops reports whether a problem keeps its host from serving an alias.

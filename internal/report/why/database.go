@@ -48,6 +48,4 @@ func (d *Database) role() string {
 }
 
 // isIncomplete reports whether the host has no data that others could use, which explains what else is wrong with it.
-func (d *Database) isIncomplete() bool {
-	return d != nil && (d.Unread || d.Role.Is(dbreport.RoleNotAdopted, dbreport.RoleEmpty, dbreport.RoleCopying, dbreport.RoleRepairing, dbreport.RoleOut, dbreport.RoleUnusable))
-}
+func (d *Database) isIncomplete() bool { return d != nil && d.IsIncomplete() }

@@ -44,7 +44,7 @@ type Incident struct {
 	// Reasons are what began it, and then what made it worse. Causes has a sentence for each.
 	Reasons []Reason `json:"reasons"`
 	Causes  []string `json:"causes"`
-	// Lasting is the index of a later reason that took most of the time: a drain or a freeze, or one that took longer than the first; 0: none did.
+	// Lasting is the index of a later reason that took most of the time: a wait for data, a drain or a freeze, or one that took longer than the first; 0: none did.
 	Lasting int `json:"lasting,omitempty"`
 	// Again has sentences, too: whether it can happen again, and what to do.
 	Again  []string `json:"again"`
@@ -462,6 +462,9 @@ func (in *Incident) lastingReason(now time.Time) (index int) {
 		return 0
 	}
 	longest := in.length(now) / 2
+	if i := slices.IndexFunc(in.Reasons, in.keptWaitingForData); i > 0 && (span{in.Reasons[i].Time, in.to}).length(now) > longest {
+		return i
+	}
 	for i, r := range in.Reasons {
 		length := r.extent().within(in.span).length(now) + r.returnedFor
 		if r.Code == waitOrder && length > in.length(now)/2 {
@@ -472,6 +475,12 @@ func (in *Incident) lastingReason(now time.Time) (index int) {
 		}
 	}
 	return index
+}
+
+// keptWaitingForData reports whether a host that was free to take over has tried it again and again, for lack of data.
+// An order on another host then makes no difference.
+func (in *Incident) keptWaitingForData(wait Reason) bool {
+	return wait.lacksPauses && !slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Code == waitOrder && r.Node == wait.Node })
 }
 
 // bounded returns the length of an outage in words, with what is not certain about it.

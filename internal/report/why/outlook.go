@@ -43,7 +43,7 @@ func (p *present) sayFailover(active roster.Candidate) {
 	switch next, found := o.Next(); {
 	case o.Outcome == roster.NoQuorum:
 		p.say("If %s died now, no host could take over: %s %s.", active.Label(), p.Alias, o.Text())
-	case o.Outcome == roster.Follows:
+	case o.Outcome == roster.Follows, o.Outcome == roster.Waits:
 		p.say("If %s died now, %s %s.", active.Label(), p.Alias, o.Text())
 	case !found && slices.ContainsFunc(p.service.Candidates, isUnheard):
 		p.say("If %s died now, no host could take over, as far as this host knows.", active.Label())

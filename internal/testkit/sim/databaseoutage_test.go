@@ -118,3 +118,33 @@ func TestExamineIfCalm(t *testing.T) {
 		expect(true)
 	})
 }
+
+// A replica that has just stopped may be the only one with the last commit. What why promises then is what clients get.
+func TestOutlookAfterReplicaHasStopped(t *testing.T) {
+	start := []string{
+		"the database runs", "wait 60s", "on 3: drain before a reboot",
+		"the server of 3 starts slowly", "the server of 3 is disconnected", "the server of 3 dies",
+	}
+	for name, lines := range map[string][]string{
+		"at once": {
+			`within 2s why on 2 has "If server-01 died now, mysql-server would wait for server-03"`,
+			`within 1s status on 2 has "waits for server-03"`,
+			"1 dies", "for 40s no commit is confirmed", "1 starts", "within 40s a commit is confirmed", "wait 10s",
+			`within 1s the short history on 2 has "for most of the time, server-02 waited"`,
+		},
+		"when it has left the sync group": {
+			"wait 3s", `within 10s why on 2 has "If server-01 died now, server-02 would take over"`,
+			"1 dies", "within 15s 2 confirms commits",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newDatabaseStory(t, sim.NewCluster(t, 3))
+				defer s.end()
+				for _, line := range slices.Concat(start, lines) {
+					s.tell(line)
+				}
+			})
+		})
+	}
+}

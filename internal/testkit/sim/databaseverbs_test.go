@@ -244,6 +244,10 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 		got := historyOn(s.t, a.hosts[0], sim.Service, time.Now().Add(-time.Hour)).Text()
 		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
 	}},
+	{"the short history on HOST has TEXT", func(s *databaseStory, a arguments) string {
+		got := historyOn(s.t, a.hosts[0], "", time.Now().Add(-time.Hour)).Short()
+		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
+	}},
 	{"status on HOST has TEXT", func(s *databaseStory, a arguments) string {
 		got := statusText(s.t, a.hosts[0])
 		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
