@@ -14,9 +14,12 @@ import (
 // A single one can be a lost packet, or the last moment of a move.
 const ConfirmingFailures = 2
 
-// failuresBeyondChance is how many wrong answers in a row each host has to get for an outage, if they can come by chance.
-// With one of two backends broken, two hosts get two in a row every few seconds.
-const failuresBeyondChance = 4
+// How many wrong answers in a row each host has to get for an outage, if they can come by chance. With one of two
+// backends broken, two hosts get two in a row every few seconds, four every few minutes, and eight about once a day.
+const (
+	beyondChanceAtFirst = 4 // through a listener
+	beyondChanceErratic = 8 // when tests have shown that answers vary
+)
 
 // Test is the latest result of a client check on one host.
 type Test struct {
@@ -129,7 +132,11 @@ func (c ClientCheck) failure(row problem.Typed[problem.Tests], shown Test, named
 // MayFailByChance reports whether all tests fail, and too few yet to rule out chance. since is when an outage would have begun.
 func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
 	counting := selectTests(c.Tests, Test.counts)
-	isUnproved := func(t Test) bool { return t.Answered && t.Failures < failuresBeyondChance }
+	needed := beyondChanceAtFirst
+	if c.IsErratic {
+		needed = beyondChanceErratic
+	}
+	isUnproved := func(t Test) bool { return t.Answered && t.Failures < needed }
 	answersVary := c.IsErratic || len(c.Listeners) > 0 // each test can get another backend
 	if !answersVary || c.HasSuccess() || !slices.ContainsFunc(counting, isUnproved) {
 		return since, false

@@ -86,12 +86,12 @@ func wantOutages(t *testing.T, h *sim.Host, since time.Time, times int, seconds 
 	}
 }
 
-// One of two backends answers with an error. Now and then both testers get it three times in a row, which is no outage.
+// One of two backends answers with an error. Now and then both testers get it seven times in a row, which is no outage.
 // A real one soon after that has its whole length.
 func TestHalfOfRequestsFail(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		begin := time.Now()
-		answerInTurn(c, "x..xx.xxx...")
+		answerInTurn(c, "x..xx.xxxxxxx..x....")
 		time.Sleep(2 * time.Minute)
 		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Text(), "fails now and then", "was degraded", "!was down")
 
