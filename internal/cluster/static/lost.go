@@ -27,7 +27,7 @@ const (
 	missedFor = time.Minute
 	// maxExamples is how many names the text of a loss has.
 	maxExamples = 3
-	// maxSingleNames is how many names of small losses a host reports: those that clients have missed longest.
+	// maxSingleNames is how many names of small losses a host reports: those that were lost last. Older ones are more likely to be intended.
 	maxSingleNames = 10
 	// maxName is the longest name in bytes (RFC 1035 §2.3.4).
 	maxName = 255
@@ -99,6 +99,7 @@ type lostName struct {
 type watchedLoss struct {
 	Loss
 	at       time.Time
+	isSingle bool // its one name is of a small loss
 	isDomain bool // Source is the former domain, and Names are those of the table
 	// asked is how long after the loss a client asked last, and askedFor the index of that name. 0: none has asked.
 	asked    atomic.Int64
@@ -107,17 +108,14 @@ type watchedLoss struct {
 	firstAsked atomic.Int64
 }
 
-// isSmall reports whether the source has kept at least half of its names.
-func (l Loss) isSmall() bool { return 2*len(l.Names) <= l.Had }
-
 // watchIn adds the names of a loss to those that are watched. A large loss is one problem, and otherwise each name is one.
 func (l Loss) watchIn(names map[string]lostName) {
-	size := len(l.Names)
-	if l.isSmall() {
+	size, isSmall, now := len(l.Names), 2*len(l.Names) <= l.Had, time.Now()
+	if isSmall {
 		size = 1
 	}
 	for some := range slices.Chunk(l.Names, size) {
-		watched := &watchedLoss{Loss: Loss{Source: l.Source, Names: some, Had: l.Had}, at: time.Now()}
+		watched := &watchedLoss{Loss: Loss{Source: l.Source, Names: some, Had: l.Had}, at: now, isSingle: isSmall}
 		for i, name := range some {
 			names[name] = lostName{watched, int32(i)}
 		}
@@ -159,7 +157,8 @@ func (s *Files) noteLosses(before, after *Names, domain string) {
 			watched[n.loss] = true
 		}
 	}
-	if next.losses = slices.Collect(maps.Keys(watched)); next.losses == nil {
+	newestFirst := func(a, b *watchedLoss) int { return cmp.Or(b.at.Compare(a.at), cmp.Compare(a.Names[0], b.Names[0])) }
+	if next.losses = slices.SortedFunc(maps.Keys(watched), newestFirst); next.losses == nil {
 		next = nil
 	}
 	s.lost.Store(next)
@@ -252,7 +251,7 @@ func (s *Files) Missed(table *catalog.View) (all []problem.Problem) {
 	if lost == nil {
 		return nil
 	}
-	var single []problem.LostNames
+	singles := 0
 	for _, l := range lost.losses {
 		if !l.isMissed() {
 			continue
@@ -265,15 +264,11 @@ func (s *Files) Missed(table *catalog.View) (all []problem.Problem) {
 		case table.Name(missed.Name) != nil:
 		case l.isDomain:
 			all = append(all, problem.DomainLost.With(missed))
-		case l.isSmall():
-			single = append(single, missed)
-		default:
+		case !l.isSingle:
 			all = append(all, problem.NamesLost.With(missed))
+		case singles < maxSingleNames:
+			all, singles = append(all, problem.NameLost.With(missed)), singles+1
 		}
-	}
-	slices.SortFunc(single, func(a, b problem.LostNames) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Name, b.Name)) })
-	for _, missed := range single[:min(len(single), maxSingleNames)] {
-		all = append(all, problem.NameLost.With(missed))
 	}
 	return all
 }

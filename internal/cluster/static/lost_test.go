@@ -3,6 +3,7 @@ package static
 import (
 	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -63,6 +64,29 @@ func TestLostNames(t *testing.T) {
 		time.Sleep(rememberFor)
 		s.NoteUnresolved(b)
 		problemtest.Want(t, missed)
+	})
+}
+
+// TestNewestLossIsReported: names that were retired long ago, and that something still polls, hide no new mistake.
+func TestNewestLossIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Files{cfg: new(config.Config)}
+		table := catalog.New(catalog.Options{Self: netip.MustParseAddr("10.0.0.1")}).View()
+		all := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
+		from := func(i int) *Names { return &Names{Lines: []hosts.Line{{Names: all[i:]}}} }
+		s.noteLosses(from(0), from(12), "")
+		time.Sleep(time.Hour)
+		s.noteLosses(from(12), from(13), "")
+		for _, name := range all {
+			s.NoteUnresolved([]byte("\x01" + name + "\x00"))
+		}
+		reported := ""
+		for _, p := range s.Missed(table) {
+			reported += p.Arguments["name"]
+		}
+		if reported != "mabcdefghi" {
+			t.Errorf("it reports the names %s", reported)
+		}
 	})
 }
 

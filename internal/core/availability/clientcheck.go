@@ -17,8 +17,8 @@ const ConfirmingFailures = 2
 // How many wrong answers in a row each host has to get for an outage, if they can come by chance. With one of two
 // backends broken, two hosts get two in a row every few seconds, four every few minutes, and eight about once a day.
 const (
-	beyondChanceAtFirst = 4 // through a listener
-	beyondChanceErratic = 8 // when tests have shown that answers vary
+	beyondChanceAtFirst = 4 // through a listener, or when testers have disagreed
+	beyondChanceErratic = 8 // when besides each tester has had a glitch
 )
 
 // Test is the latest result of a client check on one host.
@@ -133,7 +133,7 @@ func (c ClientCheck) failure(row problem.Typed[problem.Tests], shown Test, named
 func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
 	counting := selectTests(c.Tests, Test.counts)
 	needed := beyondChanceAtFirst
-	if c.IsErratic {
+	if c.IsErratic && !slices.ContainsFunc(counting, func(t Test) bool { return t.Glitches == 0 }) {
 		needed = beyondChanceErratic
 	}
 	isUnproved := func(t Test) bool { return t.Answered && t.Failures < needed }

@@ -19,5 +19,5 @@ func (c Candidate) IsWell() bool { return c.Healthy || c.Able && c.Role == Stand
 // HasStandby reports whether a host is ready to take over, also if it is not known which one would.
 func (s Service) HasStandby() bool {
 	_, has := s.Standby()
-	return has || s.Failover().Outcome == Follows
+	return has || s.Failover().isUndecided()
 }

@@ -52,7 +52,7 @@ func (o Outcome) String() string {
 type Data struct {
 	// OnlyCopy reports that it has transactions that no replica is known to have.
 	OnlyCopy bool
-	// Awaited are the missing replicas that may be the only ones to have acknowledged a commit.
+	// Awaited are the replicas that cannot report their data now, and may be the only ones to have acknowledged a commit.
 	Awaited []Host
 	// StrictAcks is how many replicas have to confirm a commit, however many are left.
 	StrictAcks int
@@ -65,9 +65,12 @@ func (o Outlook) Survives() bool {
 	return (o.Outcome == Takeover || o.Outcome == Continues || o.Outcome == Follows) && !o.WritesWait
 }
 
+// isUndecided reports whether a host is ready, but it is not known that it would get the service.
+func (o Outlook) isUndecided() bool { return o.Outcome == Follows || o.Outcome == Waits }
+
 // Next returns the first successor, and whether one is known to be that.
 func (o Outlook) Next() (Candidate, bool) {
-	if len(o.Successors) == 0 || o.Outcome == Follows {
+	if len(o.Successors) == 0 || o.isUndecided() {
 		return Candidate{}, false
 	}
 	return o.Successors[0], true
@@ -90,8 +93,8 @@ func (s Service) Without(lost ...netip.Addr) Outlook {
 		return Outlook{Outcome: OnlyCopy}
 	case len(o.Successors) == 0:
 		return Outlook{Outcome: NoHost}
-	case len(s.Data.Awaited) > 0:
-		o.Outcome, o.Awaited = Waits, s.Data.Awaited
+	case o.Successors[0].Readiness == Ready && len(s.Data.Awaited) > 0:
+		return Outlook{Outcome: Waits, Awaited: s.Data.Awaited}
 	case o.Successors[0].Readiness == Ready && s.Follows():
 		o.Outcome = Follows
 	case o.Successors[0].Readiness == Ready:

@@ -44,6 +44,8 @@ func cluster(t *testing.T, hosts string) (s Service, drained []netip.Addr) {
 				}
 			case "only-copy":
 				s.Data.OnlyCopy = true
+			case "awaited":
+				s.Data.Awaited = append(s.Data.Awaited, h)
 			case "strict":
 				s.Data.StrictAcks = 1
 			case "unfollowing":
@@ -119,6 +121,8 @@ func TestNeeds(t *testing.T) {
 		"active standby+drained":                                   "would have no working host",
 		"active standby+unready":                                   "would have only h2, which is not ready",
 		"active+only-copy standby":                                 "would have no host with all transactions",
+		"active standby broken+awaited":                            "would wait for h3, which may have transactions that the other replicas lack",
+		"broken+awaited active standby":                            may,
 		"standby+drained active+drained":                           "would have only hosts that are drained or have not answered",
 		"standby+drained broken":                                   "would have no working host",
 		"broken+drained broken":                                    may,

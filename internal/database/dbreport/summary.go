@@ -89,6 +89,8 @@ type Summary struct {
 
 	// StoredGroups are the sync groups of a primary that a takeover goes by. They lag behind SyncReplicas.
 	StoredGroups []database.SyncGroup `json:"stored_groups,omitempty"`
+	// Unproven reports that the data of the host would not count in a takeover.
+	Unproven bool `json:"unproven,omitempty"`
 	// Starts reports that the daemon is starting the server, without an error so far.
 	Starts bool `json:"starts,omitempty"`
 	// Down reports that the server did not serve at the last poll. It can have a process.

@@ -62,6 +62,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Timeline:    s.Data.History.Timeline,
 		Unread:      s.Polls.HasStatus && !adopted && !s.Data.NotAdopted,
 		Unconfirmed: s.isUnconfirmed(),
+		Unproven:    s.Data.Assessment.Grade == Unproven || s.Data.Assessment.Grade == Foreign,
 		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},
 	}
 	d.ShutsDown, d.ShutsDownSince = oneLine(s.AsPrimary.Shutdown.Refusal), s.AsPrimary.Shutdown.Since

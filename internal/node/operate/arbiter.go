@@ -181,6 +181,8 @@ func describeLease(v *catalog.View, s roster.Service, voters []control.Voter, l 
 		out.Obstacle = "all hosts that may are down; mrkmctl doctor has what to do"
 	case o.Outcome == roster.OnlyCopy:
 		out.Obstacle = "no other host has all transactions"
+	case o.Outcome == roster.Waits:
+		out.Obstacle = "a takeover " + o.Text()
 	case o.Outcome == roster.Attempt || s.Blocked:
 		out.Obstacle = "no other candidate is ready; mrkmctl why " + string(shell.Word(s.Name)) + " has the reason"
 	default:

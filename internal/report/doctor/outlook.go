@@ -61,7 +61,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 	return s
 }
 
-// awaitedReplicas returns those for which a takeover would wait without the primary, by the rule of the takeover itself.
+// awaitedReplicas returns those for which a takeover would wait without the primary: too few others could report data that count.
 func (x *search) awaitedReplicas(alias string, primary netip.Addr, groups []database.SyncGroup) (all []roster.Host) {
 	canReport := func(a netip.Addr) bool {
 		h := x.hosts[a]
@@ -69,7 +69,7 @@ func (x *search) awaitedReplicas(alias string, primary netip.Addr, groups []data
 			return false
 		}
 		d := h.Facts.Standings[alias]
-		return !d.Down && !d.IsIncomplete()
+		return !d.Down && !d.Unproven && !d.IsIncomplete()
 	}
 	for _, a := range database.AwaitedHosts(groups, canReport) {
 		switch h := x.hosts[a]; {

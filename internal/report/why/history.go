@@ -157,7 +157,7 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 		all = append(all, t.lostNames()...)
 	}
 	for _, trouble := range t.untold(troubles) {
-		ofOther := p.Alias != "" && trouble.Alias != "" && trouble.Alias != p.Alias
+		ofOther := p.Alias != "" && (trouble.Alias != "" && trouble.Alias != p.Alias || trouble.Code == problem.NameLost.Code)
 		hitsName := p.Alias != "" && stories[0].dutiless && trouble.failsName(p.Alias)
 		if hitsName || !ofOther && slices.ContainsFunc(trouble.hosts, has) {
 			in := t.troubleIncident(trouble, stories)

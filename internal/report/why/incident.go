@@ -462,7 +462,8 @@ func (in *Incident) lastingReason(now time.Time) (index int) {
 		return 0
 	}
 	longest := in.length(now) / 2
-	if i := slices.IndexFunc(in.Reasons, in.keptWaitingForData); i > 0 && (span{in.Reasons[i].Time, in.to}).length(now) > longest {
+	isLongWaitForData := func(r Reason) bool { return r.Code == waitData && r.attempts.length(now) > longest }
+	if i := slices.IndexFunc(in.Reasons, isLongWaitForData); i > 0 { // an order on another host has made no difference then
 		return i
 	}
 	for i, r := range in.Reasons {
@@ -475,12 +476,6 @@ func (in *Incident) lastingReason(now time.Time) (index int) {
 		}
 	}
 	return index
-}
-
-// keptWaitingForData reports whether a host that was free to take over has tried it again and again, for lack of data.
-// An order on another host then makes no difference.
-func (in *Incident) keptWaitingForData(wait Reason) bool {
-	return wait.lacksPauses && !slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Code == waitOrder && r.Node == wait.Node })
 }
 
 // bounded returns the length of an outage in words, with what is not certain about it.

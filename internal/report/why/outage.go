@@ -362,6 +362,7 @@ func (s *story) delays(o *outage) (all []Reason) {
 		case e.is(journal.Waited) && waited.length(s.now) >= time.Second && (takers[e.Node] || !anyTaker):
 			wait := s.wait(e, waited)
 			wait.lacksPauses = wait.Code == waitData && s.nextOn(e.Node, waited.from, (*Event).isFailure).Before(o.to)
+			wait.attempts = waited
 			all = append(all, wait)
 		}
 	}
@@ -405,6 +406,7 @@ func addedUp(delays []Reason) (all []Reason) {
 	for _, r := range delays {
 		if i := slices.IndexFunc(all, r.isLike); i >= 0 && r.isDelay() {
 			all[i].Seconds += r.Seconds
+			all[i].attempts.to = r.attempts.to
 		} else {
 			all = append(all, r)
 		}

@@ -47,6 +47,8 @@ type Reason struct {
 	isRecovery bool
 	// lacksPauses reports that Seconds has only the attempts of a host, and not the time between them.
 	lacksPauses bool
+	// attempts is the time from the first of these to the end of the last one.
+	attempts span
 	// hasAlternative reports, of a wait for data, that those of another host than Other would have ended it, too.
 	hasAlternative bool
 	// isNeverServed reports, of an unknown cause, that no journal has a service that could have ended.

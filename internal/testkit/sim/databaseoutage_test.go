@@ -121,27 +121,33 @@ func TestExamineIfCalm(t *testing.T) {
 
 // A replica that has just stopped may be the only one with the last commit. What why promises then is what clients get.
 func TestOutlookAfterReplicaHasStopped(t *testing.T) {
-	start := []string{
-		"the database runs", "wait 60s", "on 3: drain before a reboot",
-		"the server of 3 starts slowly", "the server of 3 is disconnected", "the server of 3 dies",
-	}
+	const waits = `why on 2 has "If server-01 died now, mysql-server would wait for server-03"`
+	runs := []string{"the database runs", "wait 60s"}
+	stops := []string{"the server of 3 starts slowly", "the server of 3 is disconnected", "the server of 3 dies"}
 	for name, lines := range map[string][]string{
-		"at once": {
-			`within 2s why on 2 has "If server-01 died now, mysql-server would wait for server-03"`,
-			`within 1s status on 2 has "waits for server-03"`,
+		"the wait is the reason, and not the drain": slices.Concat(runs, []string{"on 3: drain before a reboot"}, stops, []string{
+			"within 2s " + waits, `within 1s status on 2 has "waits for server-03"`,
 			"1 dies", "for 40s no commit is confirmed", "1 starts", "within 40s a commit is confirmed", "wait 10s",
 			`within 1s the short history on 2 has "for most of the time, server-02 waited"`,
-		},
-		"when it has left the sync group": {
+		}),
+		"the wait is not the reason if it has ended early": slices.Concat(runs, stops, []string{
+			"wait 2s", "1 dies", "wait 30s", "3 dies", "wait 120s", "3 starts", "1 starts", "within 40s a commit is confirmed", "wait 10s",
+			`within 1s the short history on 2 has "server-02 had no quorum"`,
+		}),
+		"it has left the sync group": slices.Concat(runs, stops, []string{
 			"wait 3s", `within 10s why on 2 has "If server-01 died now, server-02 would take over"`,
 			"1 dies", "within 15s 2 confirms commits",
-		},
+		}),
+		"it runs again, with data that do not count": slices.Concat([]string{"the data are in memory"}, runs, []string{
+			"the server of 3 is disconnected", "the server of 3 dies", "wait 3s", "within 100ms " + waits,
+			"1 dies", "for 20s no commit is confirmed",
+		}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newDatabaseStory(t, sim.NewCluster(t, 3))
 				defer s.end()
-				for _, line := range slices.Concat(start, lines) {
+				for _, line := range lines {
 					s.tell(line)
 				}
 			})

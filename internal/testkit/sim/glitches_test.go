@@ -106,6 +106,28 @@ func TestHalfOfRequestsFail(t *testing.T) {
 	})
 }
 
+// The fault of one tester does not show that answers vary: a short outage after it is one.
+func TestOutageAfterFaultOfOneTester(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		begin := time.Now()
+		c.World.SetWays(func(from, _ *sim.Host) sim.Way {
+			if from == c.Hosts[1] {
+				return sim.Rejected
+			}
+			return sim.Open
+		})
+		time.Sleep(4 * time.Second)
+		c.World.SetWays(nil)
+		time.Sleep(20 * time.Second)
+		blockAt(c, c.Hosts[0], sim.Rejected)
+		time.Sleep(6 * time.Second)
+		c.World.SetWays(nil)
+		time.Sleep(2 * time.Minute)
+		wantOutages(t, c.Hosts[1], begin, 1, 6)
+		return c.Hosts[0]
+	})
+}
+
 // Short outages that follow each other are no chance: no test has succeeded during one.
 func TestRepeatedOutagesAreNoChance(t *testing.T) {
 	for _, way := range []sim.Way{sim.Rejected, sim.Refused} {
