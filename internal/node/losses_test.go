@@ -55,6 +55,17 @@ func explanation(t *testing.T, n *Node, name string) string {
 	return answer.Text(time.Now())
 }
 
+// historyOf returns a function for what mrkmctl why --since prints.
+func historyOf(t *testing.T, n *Node, name string, since time.Time) func() string {
+	return func() string {
+		h, err := n.History(t.Context(), name, since)
+		if err != nil {
+			return err.Error()
+		}
+		return h.Text()
+	}
+}
+
 // TestHostsFileEmptied: its names are gone, the history has that, and it is a problem as soon as a client misses one.
 func TestHostsFileEmptied(t *testing.T) {
 	needs.Long(t)
@@ -68,10 +79,7 @@ func TestHostsFileEmptied(t *testing.T) {
 	write(names)
 	n := runWith(t, "host: 127.0.0.1, server-01\ndomain: example.com\ndomain-owned: true\nstatic: ["+path+"]\n")
 	write("")
-	awaitText(t, func() string {
-		h, _ := n.History(t.Context(), "server-01", begin)
-		return h.Text()
-	}, path+" has lost 2 of 2 names: m1, m2")
+	awaitText(t, historyOf(t, n, "server-01", begin), path+" has lost 2 of 2 names: m1, m2")
 	const missed = "queries come to server-01 for names that "
 	awaitText(t, func() string { return explanation(t, n, "server-01") }, "!"+missed)
 	askAndExplain := func() string {
@@ -82,8 +90,10 @@ func TestHostsFileEmptied(t *testing.T) {
 		return dns.RcodeToString[r.Rcode] + "\n" + explanation(t, n, "server-01")
 	}
 	awaitText(t, askAndExplain, "NXDOMAIN", missed+path+" no longer has: it has lost 2 of 2 names, such as m2", "Restore the names")
+	awaitText(t, historyOf(t, n, "server-01", begin), "degraded")
 	write(names)
 	awaitText(t, askAndExplain, "NOERROR", "!Restore the names")
+	awaitText(t, historyOf(t, n, "m1", begin), "perhaps an outage", "it has lost 2 of 2 names")
 }
 
 // TestOneNameDeleted: that is routine, so it warns nobody. But who asks why that name fails gets the answer.
@@ -109,12 +119,11 @@ func TestOneNameDeleted(t *testing.T) {
 	write("")
 	awaitText(t, askAndJudge, fmt.Sprint("NXDOMAIN ", doctor.LevelInfo), missed)
 	awaitText(t, func() string { return explanation(t, n, "erp") }, missed, "Restore the name there")
-	awaitText(t, func() string {
-		h, _ := n.History(t.Context(), "erp", begin)
-		return h.Text()
-	}, "perhaps an outage", missed)
+	awaitText(t, historyOf(t, n, "erp", begin), "erp since", "perhaps an outage", missed)
 	write("10.0.9.3 erp\n")
 	awaitText(t, askAndJudge, "NOERROR", "!"+missed)
+	awaitText(t, historyOf(t, n, "erp", begin), "erp since", "perhaps an outage", missed)
+	awaitText(t, historyOf(t, n, "m1", begin), "no incident is recorded")
 }
 
 // TestDefaultRouteLost: the service is degraded, and stays where it is. A host that never had the route is fine.

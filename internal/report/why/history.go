@@ -171,7 +171,6 @@ func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
 
 // failsName reports whether a resolver has had clients that did not get a name, or no name of the table. It need not be on a host of their service.
 func (p *trouble) failsName(name string) bool {
-	isLost := (p.Code == problem.NameLost.Code || p.Code == problem.NamesLost.Code) && p.Arguments["name"] == name
 	isFormerDomain := p.Code == problem.NamesLost.Code && strings.HasSuffix(p.Arguments["name"], "."+p.Arguments["source"])
-	return isLost || isFormerDomain || p.Code == problem.LockedOut.Code && p.Arguments["key"] == "allow-query"
+	return p.lostName() == name || isFormerDomain || p.Code == problem.LockedOut.Code && p.Arguments["key"] == "allow-query"
 }

@@ -229,8 +229,8 @@ func union(a, b []netip.Addr) []netip.Addr {
 func (t *timeline) troubleIncident(p *trouble, stories []*story) *Incident {
 	sortEvents(p.events)
 	in := &Incident{Title: p.text, Times: p.times, Noticed: true, Events: shown(p.events), span: p.span, listener: p.Arguments["listener"]}
-	if p.Alias != "" {
-		in.Aliases = []string{p.Alias}
+	if name := cmp.Or(p.Alias, p.lostName()); name != "" {
+		in.Aliases = []string{name}
 	}
 	if p.Code == problem.NoVoters.Code { // the hosts beyond a cut may have had one
 		in.Title = "as seen from " + brief(t.names(p.hosts)) + ", " + in.Title

@@ -1,8 +1,10 @@
 package why
 
 import (
+	"slices"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
 
@@ -24,6 +26,26 @@ func (t *timeline) lostNames() (all []*Incident) {
 		}
 		in.Title, in.to = e.Text, e.Time
 		in.Events = append(in.Events, *e)
+	}
+	return all
+}
+
+// lostName returns the static name that clients have missed in a trouble, or "".
+func (p *trouble) lostName() string {
+	if p.Code != problem.NameLost.Code && p.Code != problem.NamesLost.Code {
+		return ""
+	}
+	return p.Arguments["name"]
+}
+
+// withLargeLosses returns the incidents as those of a static name. No journal has all names of a large loss, so each
+// is perhaps an outage of that one.
+func withLargeLosses(all []Incident, name string) []Incident {
+	all = slices.Clone(all)
+	for i, in := range all {
+		if slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.problem == string(problem.NamesLost.Code) }) {
+			all[i].Aliases, all[i].Degraded, all[i].Unsure = []string{name}, 0, true
+		}
 	}
 	return all
 }

@@ -98,7 +98,9 @@ func (h History) About(s Subject) History {
 	if s.Kind == OfCluster {
 		return h
 	}
-	h.Name = s.Name
+	if h.Name = s.Name; s.Kind == OfStatic {
+		h.Incidents = withLargeLosses(h.Incidents, s.Name)
+	}
 	h.Related = selected(s.TestedBy, func(alias string) bool {
 		return slices.ContainsFunc(h.Incidents, func(in Incident) bool { return in.mayHaveHarmed() && slices.Contains(in.Aliases, alias) })
 	})
