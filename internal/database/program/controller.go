@@ -61,7 +61,8 @@ type Builtin interface {
 	CanKeep(ctx context.Context, copySize uint64) error
 	// Kill ends the process of the server. No other call does: they return [database.ErrHung] or
 	// [database.ErrDisobeys], and the rules decide.
-	Kill(ctx context.Context) error
+	// wasRunning is false if it had ended by itself, or could not be killed.
+	Kill(ctx context.Context) (wasRunning bool, err error)
 }
 
 // Down is an error that proves that the server serves no clients. After any other error of Status,

@@ -142,14 +142,28 @@ func (s *Server) Demote() error {
 
 // Kill ends the process of the server. A program has no call for that: it kills the server by
 // itself if a demotion needs that.
-func (s *Server) Kill() error {
+func (s *Server) Kill() error { return s.KillBecause("") }
+
+// KillBecause is part of [database.Accountable].
+func (s *Server) KillBecause(why string) error {
 	b, ok := s.controller.(Builtin)
 	if !ok {
 		return s.Demote()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
 	defer cancel()
-	return s.endPrimary(func() error { return b.Kill(ctx) })
+	return s.endPrimary(func() error {
+		wasRunning, err := b.Kill(ctx)
+		if wasRunning && s.OnKill != nil {
+			s.OnKill(why)
+		}
+		return err
+	})
+}
+
+// HaltAfter is part of [database.Accountable]. The halt of a builtin controller kills nothing.
+func (s *Server) HaltAfter(ctx context.Context, _ string) (database.PositionReport, error) {
+	return s.HaltReplication(ctx)
 }
 
 func (s *Server) demote(ctx context.Context, mode DemoteMode) error {

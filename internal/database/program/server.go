@@ -49,7 +49,10 @@ type Server struct {
 }
 
 // The runner finds Demote by a type assertion.
-var _ database.Demotable = (*Server)(nil)
+var (
+	_ database.Demotable   = (*Server)(nil)
+	_ database.Accountable = (*Server)(nil)
+)
 
 // replicaState lasts from one Halt to the next, which replaces it as a whole.
 type replicaState struct {

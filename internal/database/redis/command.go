@@ -51,7 +51,8 @@ type commandController struct{ *controller }
 func (c commandController) Halt(ctx context.Context) (program.Answer, error) {
 	a, err := c.controller.Halt(ctx)
 	if err == errNoResponse {
-		err = cmp.Or(c.Kill(ctx), errors.New("the Redis server did not respond, and was killed"))
+		_, err = c.Kill(ctx)
+		err = cmp.Or(err, errors.New("the Redis server did not respond, and was killed"))
 	}
 	return a, err
 }

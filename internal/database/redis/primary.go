@@ -120,16 +120,16 @@ func (c *controller) demote(ctx context.Context, mode program.DemoteMode, enforc
 }
 
 // Kill is part of [program.Builtin]. It ends the server even if it cannot write the configuration.
-func (c *controller) Kill(ctx context.Context) error {
+func (c *controller) Kill(ctx context.Context) (wasRunning bool, _ error) {
 	s, configErr := c.config.ensureReplicaOf(ctx)
 	if s.port == 0 { // the configuration could not be read
-		return configErr
+		return false, configErr
 	}
 	err := c.server.kill(s)
 	if err != nil && errors.Is(c.server.send(ctx, s), errNotListening) { // it has ended by itself
-		return configErr
+		return false, configErr
 	}
-	return errors.Join(configErr, err)
+	return err == nil, errors.Join(configErr, err)
 }
 
 // drain makes a last write, refuses all further writes, and waits until the replicas have it.

@@ -659,8 +659,14 @@ func TestLongScript(t *testing.T) {
 		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Error("after the demotion, a client is still connected to the primary that hangs")
 		}
-		ok(t, r.Kill())
+		var told []string
+		r.OnKill = func(why string) { told = append(told, why) }
+		ok(t, r.KillBecause("it hung"))
 		r.wantKilled()
+		ok(t, r.KillBecause("it is gone already"))
+		if fmt.Sprint(told) != "[it hung]" {
+			t.Errorf("operators hear of these kills: %q", told)
+		}
 	})
 }
 
