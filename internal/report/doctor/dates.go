@@ -76,6 +76,20 @@ func (x *search) dateSubjects() {
 		}
 		x.standings[subject], x.records[subject] = r.afterLastService(s), r
 	}
+	for subject, s := range x.standings {
+		if _, isRecorded := x.records[subject].earliestLasting(s.State); !isRecorded && x.isDatedByResolver(s) {
+			s.Since = time.Time{}
+			x.standings[subject] = s
+		}
+	}
+}
+
+// isDatedByResolver reports whether the state of a service counts from a fault of its host's resolver. That host may
+// have had it as a standby, when it harmed no client of the service.
+func (x *search) isDatedByResolver(s availability.Standing) bool {
+	return s.Kind == availability.Service && slices.ContainsFunc(s.Causes, func(i int) bool {
+		return availability.ReachesVIPs(x.found[i].Problem) && x.found[i].Since.Equal(s.Since)
+	})
 }
 
 // earliestLasting returns the oldest period with a state that has not ended.

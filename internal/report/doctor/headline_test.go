@@ -173,6 +173,23 @@ func TestHeadlineHasItsDoubt(t *testing.T) {
 	}
 }
 
+// TestFaultOfStandbyDatesNoService: a host takes over with an old fault of its resolver. Only its record tells since when clients meet that.
+func TestFaultOfStandbyDatesNoService(t *testing.T) {
+	for lasting, want := range map[string]string{
+		"": "shop is degraded",
+		`{"kind": "service", "name": "shop", "state": "degraded", "from": "2026-03-01T03:29:57Z"}`: "shop is degraded for 3 s",
+	} {
+		s := newStory(t)
+		s.read(`facts web-1 {"resolver": true, "resolver_of": ["shop"], "lasting": [` + lasting + `]}`)
+		s.read("raise web-1 no-names")
+		s.host("web-1").Facts.Problems[0].Since = s.Now.Add(-time.Minute)
+		s.outcome()
+		if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 // TestHeadlineWithoutLink: that a service may be down is more news than a resolver that only local clients reach.
 func TestHeadlineWithoutLink(t *testing.T) {
 	s := newStory(t)
