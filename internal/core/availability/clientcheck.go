@@ -17,8 +17,8 @@ const ConfirmingFailures = 2
 // How many wrong answers in a row each host has to get for an outage, if they can come by chance. With one of two
 // backends broken, two hosts get two in a row every few seconds, four every few minutes, and eight about once a day.
 const (
-	beyondChanceAtFirst = 4 // through a listener, or when testers have disagreed
-	beyondChanceErratic = 8 // when besides each tester has had a glitch
+	beyondChance           = 4 // through a listener, or when testers have disagreed
+	beyondChanceOfBackends = 8 // when both hold, and each tester has had a glitch
 )
 
 // Test is the latest result of a client check on one host.
@@ -132,9 +132,9 @@ func (c ClientCheck) failure(row problem.Typed[problem.Tests], shown Test, named
 // MayFailByChance reports whether all tests fail, and too few yet to rule out chance. since is when an outage would have begun.
 func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
 	counting := selectTests(c.Tests, Test.counts)
-	needed := beyondChanceAtFirst
-	if c.IsErratic && !slices.ContainsFunc(counting, func(t Test) bool { return t.Glitches == 0 }) {
-		needed = beyondChanceErratic
+	needed := beyondChance
+	if isSteady := func(t Test) bool { return t.Glitches == 0 }; len(c.Listeners) > 0 && c.IsErratic && !slices.ContainsFunc(counting, isSteady) {
+		needed = beyondChanceOfBackends
 	}
 	isUnproved := func(t Test) bool { return t.Answered && t.Failures < needed }
 	answersVary := c.IsErratic || len(c.Listeners) > 0 // each test can get another backend

@@ -108,3 +108,25 @@ func TestWrongAnswersThroughListener(t *testing.T) {
 		}
 	}
 }
+
+// When all testers have met a broken backend lately, a longer run can be chance, too.
+func TestRunOfWrongAnswers(t *testing.T) {
+	front := []string{"front"}
+	for name, c := range map[string]struct {
+		listeners               []string
+		failures, otherGlitches int
+		isDown                  bool
+	}{
+		"seven":                           {front, 7, 1, false},
+		"eight":                           {front, 8, 1, true},
+		"four, after a fault of a tester": {front, 4, 0, true},
+		"four, without a listener":        {nil, 4, 1, true},
+	} {
+		one := Test{Proven: true, Answered: true, Failures: c.failures, Glitches: 1}
+		other := one
+		other.Glitches = c.otherGlitches
+		if tested := (ClientCheck{Alias: "web", Listeners: c.listeners, IsErratic: true, Tests: []Test{one, other}}); tested.IsDown() != c.isDown {
+			t.Errorf("%s: the problems are %+v", name, tested.Problems())
+		}
+	}
+}

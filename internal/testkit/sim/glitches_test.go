@@ -86,12 +86,12 @@ func wantOutages(t *testing.T, h *sim.Host, since time.Time, times int, seconds 
 	}
 }
 
-// One of two backends answers with an error. Now and then both testers get it seven times in a row, which is no outage.
+// One of two backends answers with an error. Now and then both testers get it three times in a row, which is no outage.
 // A real one soon after that has its whole length.
 func TestHalfOfRequestsFail(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		begin := time.Now()
-		answerInTurn(c, "x..xx.xxxxxxx..x....")
+		answerInTurn(c, "x..xx.xxx...")
 		time.Sleep(2 * time.Minute)
 		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Text(), "fails now and then", "was degraded", "!was down")
 
@@ -102,28 +102,6 @@ func TestHalfOfRequestsFail(t *testing.T) {
 		if past := historyOn(t, c.Hosts[1], sim.Service, begin); !slices.ContainsFunc(past.Incidents, func(in why.Incident) bool { return in.Out > 18 && in.Out < 25 }) {
 			t.Errorf("no outage of 20 s in\n%s", past.Text())
 		}
-		return c.Hosts[0]
-	})
-}
-
-// The fault of one tester does not show that answers vary: a short outage after it is one.
-func TestOutageAfterFaultOfOneTester(t *testing.T) {
-	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-		begin := time.Now()
-		c.World.SetWays(func(from, _ *sim.Host) sim.Way {
-			if from == c.Hosts[1] {
-				return sim.Rejected
-			}
-			return sim.Open
-		})
-		time.Sleep(4 * time.Second)
-		c.World.SetWays(nil)
-		time.Sleep(20 * time.Second)
-		blockAt(c, c.Hosts[0], sim.Rejected)
-		time.Sleep(6 * time.Second)
-		c.World.SetWays(nil)
-		time.Sleep(2 * time.Minute)
-		wantOutages(t, c.Hosts[1], begin, 1, 6)
 		return c.Hosts[0]
 	})
 }
