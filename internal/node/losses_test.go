@@ -77,7 +77,7 @@ func TestHostsFileEmptied(t *testing.T) {
 	}
 	const names = "10.0.9.1 m1\n10.0.9.2 m2\n"
 	write(names)
-	n := runWith(t, "host: 127.0.0.1, server-01\ndomain: example.com\ndomain-owned: true\nstatic: ["+path+"]\n")
+	n := runWith(t, "host: 127.0.0.1, server-01\ndomain: example.com\ndomain-owned: true\nstatic: [10.0.9.9 safe, "+path+"]\n")
 	write("")
 	awaitText(t, historyOf(t, n, "server-01", begin), path+" has lost 2 of 2 names: m1, m2")
 	const missed = "queries come to server-01 for names that "
@@ -91,6 +91,7 @@ func TestHostsFileEmptied(t *testing.T) {
 	}
 	awaitText(t, askAndExplain, "NXDOMAIN", missed+path+" no longer has: it has lost 2 of 2 names, such as m2", "Restore the names")
 	awaitText(t, historyOf(t, n, "server-01", begin), "degraded")
+	awaitText(t, historyOf(t, n, "safe", begin), "no incident is recorded")
 	write(names)
 	awaitText(t, askAndExplain, "NOERROR", "!Restore the names")
 	awaitText(t, historyOf(t, n, "m1", begin), "perhaps an outage", "it has lost 2 of 2 names")

@@ -17,8 +17,8 @@ const ConfirmingFailures = 2
 // How many wrong answers in a row each host has to get for an outage, if they can come by chance. With one of two
 // backends broken, two hosts get two in a row every few seconds, four every few minutes, and eight about once a day.
 const (
-	beyondChance           = 4 // through a listener, or when testers have disagreed
-	beyondChanceOfBackends = 8 // when both hold, and each tester has had a glitch
+	beyondChance           = 4
+	beyondChanceOfBackends = 8 // see [ClientCheck.suspectsBackend]
 )
 
 // Test is the latest result of a client check on one host.
@@ -133,7 +133,7 @@ func (c ClientCheck) failure(row problem.Typed[problem.Tests], shown Test, named
 func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
 	counting := selectTests(c.Tests, Test.counts)
 	needed := beyondChance
-	if isSteady := func(t Test) bool { return t.Glitches == 0 }; len(c.Listeners) > 0 && c.IsErratic && !slices.ContainsFunc(counting, isSteady) {
+	if c.suspectsBackend(counting) {
 		needed = beyondChanceOfBackends
 	}
 	isUnproved := func(t Test) bool { return t.Answered && t.Failures < needed }
@@ -142,6 +142,12 @@ func (c ClientCheck) MayFailByChance() (since time.Time, may bool) {
 		return since, false
 	}
 	return datingTest(counting).Since, true
+}
+
+// suspectsBackend reports whether each tester has lately got failures between successes through a listener.
+func (c ClientCheck) suspectsBackend(tests []Test) bool {
+	isSteady := func(t Test) bool { return t.Glitches == 0 }
+	return len(c.Listeners) > 0 && c.IsErratic && !slices.ContainsFunc(tests, isSteady)
 }
 
 // ShowsErratic reports whether the tests count as erratic for a [GlitchWindow] from now on: they disagree, or have

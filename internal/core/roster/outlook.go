@@ -40,7 +40,7 @@ const (
 	Takeover                 // a host that is ready would take over
 	Continues                // another host serves it already
 	Follows                  // one of the successors would take over, when another tool has chosen it
-	Waits                    // a host would begin to take over, and wait for the data of a replica
+	Waits                    // a host that is ready would begin to take over, and wait for the data of a replica
 )
 
 // String returns the word of the API.

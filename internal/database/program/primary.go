@@ -161,7 +161,7 @@ func (s *Server) KillBecause(why string) error {
 	})
 }
 
-// HaltAfter is part of [database.Accountable]. The halt of a builtin controller kills nothing.
+// HaltAfter is part of [database.Accountable]. If a program kills its server for a halt, the daemon does not learn of it.
 func (s *Server) HaltAfter(ctx context.Context, _ string) (database.PositionReport, error) {
 	return s.HaltReplication(ctx)
 }

@@ -38,12 +38,12 @@ func (p *trouble) lostName() string {
 	return p.Arguments["name"]
 }
 
-// withLargeLosses returns the incidents as those of a static name. No journal has all names of a large loss, so each
-// is perhaps an outage of that one.
+// withLargeLosses returns the incidents as those of a static name that exists now. No journal has all names of a large
+// loss, so each one that has ended is perhaps an outage of that name.
 func withLargeLosses(all []Incident, name string) []Incident {
 	all = slices.Clone(all)
 	for i, in := range all {
-		if slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.problem == string(problem.NamesLost.Code) }) {
+		if !in.End.IsZero() && slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.problem == string(problem.NamesLost.Code) }) {
 			all[i].Aliases, all[i].Degraded, all[i].Unsure = []string{name}, 0, true
 		}
 	}

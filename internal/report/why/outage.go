@@ -401,12 +401,17 @@ func (t *tenure) wasGivenUp() bool {
 	return t.active == nil && t.from.Equal(forever) && !t.lasts() && t.lastSign.IsZero()
 }
 
+// betweenAttempts is the longest pause of a host that keeps trying to take over: its backoff, and a moment for the lease.
+const betweenAttempts = 35 * time.Second
+
 // addedUp makes one of the equal delays of an outage. A host records one for each of its attempts.
 func addedUp(delays []Reason) (all []Reason) {
 	for _, r := range delays {
 		if i := slices.IndexFunc(all, r.isLike); i >= 0 && r.isDelay() {
 			all[i].Seconds += r.Seconds
-			all[i].attempts.to = r.attempts.to
+			if r.attempts.from.Sub(all[i].attempts.to) <= betweenAttempts {
+				all[i].attempts.to = r.attempts.to
+			}
 		} else {
 			all = append(all, r)
 		}

@@ -47,7 +47,7 @@ type Reason struct {
 	isRecovery bool
 	// lacksPauses reports that Seconds has only the attempts of a host, and not the time between them.
 	lacksPauses bool
-	// attempts is the time from the first of these to the end of the last one.
+	// attempts is the time from the first attempt of a host until it has stopped trying.
 	attempts span
 	// hasAlternative reports, of a wait for data, that those of another host than Other would have ended it, too.
 	hasAlternative bool

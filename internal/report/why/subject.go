@@ -98,7 +98,8 @@ func (h History) About(s Subject) History {
 	if s.Kind == OfCluster {
 		return h
 	}
-	if h.Name = s.Name; s.Kind == OfStatic {
+	h.Name = s.Name
+	if s.Kind == OfStatic {
 		h.Incidents = withLargeLosses(h.Incidents, s.Name)
 	}
 	h.Related = selected(s.TestedBy, func(alias string) bool {

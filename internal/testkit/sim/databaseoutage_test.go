@@ -131,7 +131,8 @@ func TestOutlookAfterReplicaHasStopped(t *testing.T) {
 			`within 1s the short history on 2 has "for most of the time, server-02 waited"`,
 		}),
 		"the wait is not the reason if it has ended early": slices.Concat(runs, stops, []string{
-			"wait 2s", "1 dies", "wait 30s", "3 dies", "wait 120s", "3 starts", "1 starts", "within 40s a commit is confirmed", "wait 10s",
+			"wait 2s", "1 dies", "wait 30s", "3 dies", "wait 120s", "3 starts", "wait 20s",
+			"1 starts", "within 40s a commit is confirmed", "wait 10s",
 			`within 1s the short history on 2 has "server-02 had no quorum"`,
 		}),
 		"it has left the sync group": slices.Concat(runs, stops, []string{
