@@ -203,7 +203,7 @@ var incidents = []incident{
 			return func() { route("del") }
 		}, alias: "web",
 		page: "server-01 has no working route to server-02, server-03 … Look there at the routes: ip route",
-		why:  "this host reaches it only through server-0",
+		why:  "its answer came only through server-0",
 	},
 	{
 		name: "strange machine takes the virtual IP", soak: true, cause: func(t *testing.T, n *night) func() { return n.intrude(t) }, alias: "web",

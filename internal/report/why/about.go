@@ -66,7 +66,7 @@ func (p *present) about(c roster.Candidate) About {
 		a.Text += "; its journal is missing here: " + n.Missing.String()
 	}
 	if n.Via != "" {
-		a.Text += "; this host reaches it only through " + n.Via
+		a.Text += "; its answer came only through " + n.Via
 	}
 	a.Text = terminal.Printable(a.Text)
 	return a
@@ -247,12 +247,30 @@ func (p *present) isOccupied() bool {
 
 // obstacle returns why a host may not become active. A machine with the virtual IP may be one of ours.
 func (p *present) obstacle(n *Node) string {
-	for _, o := range p.Nodes {
-		if n.Holder != "" && slices.Contains(o.Links, n.Holder) {
-			return "it does not hear " + o.Label() + ", which has the virtual IP"
-		}
+	if name := p.holderSeenBy(n); name != "" {
+		return "it does not hear " + name + ", which has the virtual IP"
 	}
 	return n.Obstacle
+}
+
+// holderSeenBy returns the host that has answered another one for the virtual IP; "": none of ours is known to have.
+func (p *present) holderSeenBy(n *Node) string {
+	for _, o := range p.Nodes {
+		if n.Holder != "" && slices.Contains(o.Links, n.Holder) {
+			return o.Label()
+		}
+	}
+	return ""
+}
+
+// occupant returns the machine of [present.isOccupied] in words.
+func (p *present) occupant() string {
+	for _, c := range p.service.Candidates {
+		if name := p.holderSeenBy(p.report(c)); name != "" {
+			return name
+		}
+	}
+	return "another machine"
 }
 
 // doubt returns why a healthy host would not take over, or would probably fail to; "": nothing is known.

@@ -159,7 +159,7 @@ func (p *present) sayProspects() {
 	case p.service.Follows():
 		p.sayChoice()
 	case p.isOccupied():
-		p.say("No host takes over while another machine answers for the virtual IP.")
+		p.say("No host takes over while %s answers for the virtual IP.", p.occupant())
 	case !found && p.mayOverlookHosts():
 		p.say("No host that responds can take over now.")
 	case !found:

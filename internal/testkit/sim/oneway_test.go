@@ -122,7 +122,7 @@ func TestVoterBehindOneWay(t *testing.T) {
 		heal := c.Net.Cut(func(from, to netip.Addr) bool { return from == voter.Addr && to == active.Addr })
 		time.Sleep(5 * time.Second)
 		answer, err := active.Core().Why(t.Context(), sim.Service)
-		if text := answer.Text(time.Now()); err != nil || strings.Contains(text, "voter") || !strings.Contains(text, "this host reaches it only through server-02") {
+		if text := answer.Text(time.Now()); err != nil || strings.Contains(text, "voter") || !strings.Contains(text, "its answer came only through server-02") {
 			t.Errorf("%v\n%s", err, text)
 		}
 		heal()
