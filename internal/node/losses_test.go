@@ -97,7 +97,7 @@ func TestHostsFileEmptied(t *testing.T) {
 	awaitText(t, historyOf(t, n, "m1", begin), "perhaps an outage", "it has lost 2 of 2 names")
 }
 
-// TestOneNameDeleted: that is routine, so it warns nobody. But who asks why that name fails gets the answer.
+// TestOneNameDeleted: deleting one name raises no warning, but status and why explain the errors of its clients.
 func TestOneNameDeleted(t *testing.T) {
 	needs.Long(t)
 	begin, path := time.Now(), filepath.Join(t.TempDir(), "hosts")

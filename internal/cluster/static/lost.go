@@ -99,7 +99,7 @@ type lostName struct {
 type watchedLoss struct {
 	Loss
 	at       time.Time
-	isSingle bool // its one name is of a small loss
+	isSingle bool // Names has one name, from a change that left at least half of the source
 	isDomain bool // Source is the former domain, and Names are those of the table
 	// asked is how long after the loss a client asked last, and askedFor the index of that name. 0: none has asked.
 	asked    atomic.Int64

@@ -16,8 +16,8 @@ func (c Candidate) IsChosen() bool { return c.IsAlive() && (c.Chosen || c.Health
 // IsWell reports whether the host is healthy, or only lacks the choice of the other tool to take over.
 func (c Candidate) IsWell() bool { return c.Healthy || c.Able && c.Role == Standby }
 
-// HasStandby reports whether a host is ready to take over, also if it is not known which one would.
+// HasStandby reports whether a host is ready to take over, also if it is not known which one would, or it would wait for data.
 func (s Service) HasStandby() bool {
 	_, has := s.Standby()
-	return has || s.Failover().isUndecided()
+	return has || slices.Contains([]Outcome{Follows, Waits}, s.Failover().Outcome)
 }

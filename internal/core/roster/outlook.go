@@ -65,12 +65,9 @@ func (o Outlook) Survives() bool {
 	return (o.Outcome == Takeover || o.Outcome == Continues || o.Outcome == Follows) && !o.WritesWait
 }
 
-// isUndecided reports whether a host is ready, but it is not known that it would get the service.
-func (o Outlook) isUndecided() bool { return o.Outcome == Follows || o.Outcome == Waits }
-
 // Next returns the first successor, and whether one is known to be that.
 func (o Outlook) Next() (Candidate, bool) {
-	if len(o.Successors) == 0 || o.isUndecided() {
+	if len(o.Successors) == 0 || o.Outcome == Follows {
 		return Candidate{}, false
 	}
 	return o.Successors[0], true

@@ -48,7 +48,7 @@ type Server struct {
 	overruled overruling
 }
 
-// The runner finds Demote by a type assertion.
+// The runner finds these methods by type assertions.
 var (
 	_ database.Demotable   = (*Server)(nil)
 	_ database.Accountable = (*Server)(nil)

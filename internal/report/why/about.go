@@ -253,7 +253,7 @@ func (p *present) obstacle(n *Node) string {
 	return n.Obstacle
 }
 
-// holderSeenBy returns the host that has answered another one for the virtual IP; "": none of ours is known to have.
+// holderSeenBy returns the name of the host whose link address n has seen at the virtual IP, or "" if no host has that address.
 func (p *present) holderSeenBy(n *Node) string {
 	for _, o := range p.Nodes {
 		if n.Holder != "" && slices.Contains(o.Links, n.Holder) {

@@ -119,7 +119,7 @@ func TestExamineIfCalm(t *testing.T) {
 	})
 }
 
-// A replica that has just stopped may be the only one with the last commit. What why promises then is what clients get.
+// A replica that has just stopped may be the only one with the last commit. The outlook has to match the failover that follows.
 func TestOutlookAfterReplicaHasStopped(t *testing.T) {
 	const waits = `why on 2 has "If server-01 died now, mysql-server would wait for server-03"`
 	runs := []string{"the database runs", "wait 60s"}
