@@ -123,8 +123,7 @@ type Gossip struct {
 	deafness   deafness
 	hostName   atomic.Pointer[string] // of this node, when namesakes looked last
 	unplugged  atomic.Bool            // CutOff has found that the link is down; see outage.go
-	rejoining  atomic.Bool            // see IsRejoining
-	unsettled  atomic.Bool            // this host is cut off, or was so a moment ago
+	unsettled  atomic.Bool            // see IsUnsettled
 
 	bound       *sockets.Sockets // from Listen
 	link        *gate            // set by Run

@@ -57,7 +57,6 @@ func (s *session) watchOutage(now time.Time) time.Time {
 	}
 	settled := now.Sub(o.last) >= returnsWithin
 	g.unsettled.Store(!settled)
-	g.rejoining.Store(!settled && o.unplugged && !o.heard.IsZero())
 	if settled {
 		for _, of := range o.lost {
 			if p, _ := g.peers.get(of); p.status() == catalog.Dead && !g.removals.removed(of) {
@@ -72,8 +71,8 @@ func (s *session) watchOutage(now time.Time) time.Time {
 	return now.Add(time.Second)
 }
 
-// IsRejoining reports whether this host has lost the others with its link, and has not had the time to find them again.
-func (g *Gossip) IsRejoining() bool { return g.rejoining.Load() }
+// IsUnsettled reports whether this host is cut off, or has not had the time since to find all others again.
+func (g *Gossip) IsUnsettled() bool { return g.unsettled.Load() }
 
 // services returns attributes with the aliases for which this node is active: those that it keeps during an outage, and the
 // exclusive ones, which it releases when their leases end.

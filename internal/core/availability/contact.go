@@ -28,7 +28,7 @@ func (s Sight) isIsolated() bool {
 		}
 	}
 	explains := func(p problem.Problem) bool { return p.Host == own && slices.Contains(p.Explains, problem.Alone.Code) }
-	return silent > 1 || s.Rejoining || slices.ContainsFunc(s.Problems, explains)
+	return silent > 1 || slices.ContainsFunc(s.Problems, explains)
 }
 
 // mayBeOnUnmetHost reports whether a host can be active that this daemon has not met since its start. Those that it hears

@@ -34,8 +34,8 @@ type Sight struct {
 	Occupied map[string]bool
 	// Outside reports that the own host takes no part in the cluster, or none yet, so it does not know what the others serve.
 	Outside bool
-	// Rejoining reports that the own host has lost the others with its link, and has not had the time to find them again.
-	Rejoining bool
+	// Unsettled reports that the own host is cut off, or has not had the time since to find all others again.
+	Unsettled bool
 	// Silent has the last heartbeats of hosts that have just fallen silent.
 	Silent map[netip.Addr]time.Time
 }
@@ -69,7 +69,8 @@ type Standing struct {
 
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
-	j := judge{Sight: sight, harms: map[Subject][]int{}, isolated: sight.isIsolated(), blinding: map[netip.Addr][]problem.Problem{}}
+	j := judge{Sight: sight, harms: map[Subject][]int{}, blinding: map[netip.Addr][]problem.Problem{}}
+	j.isolated = sight.Unsettled || sight.isIsolated()
 	j.failing, j.unheard, j.deaf = map[check]bool{}, sight.unheardHosts(), sight.deafHosts()
 	for i, p := range sight.Problems {
 		if p.Code == problem.CheckFails.Code {
@@ -190,8 +191,8 @@ func (s Sight) isStandby(host netip.Addr, alias string) bool {
 
 type judge struct {
 	Sight
-	harms    map[Subject][]int // indexes of Problems
-	isolated bool
+	harms    map[Subject][]int                // indexes of Problems
+	isolated bool                             // a silence that the own host sees can be its own fault
 	blinding map[netip.Addr][]problem.Problem // by host; see blinds
 	failing  map[check]bool
 	unheard  map[netip.Addr][]int // see [Sight.unheardHosts]

@@ -26,8 +26,8 @@ type Cluster struct {
 	Port  uint16 // of gossip
 	// JustStarted reports that this host waits for the first answer of another one, so Hosts and Services lack theirs.
 	JustStarted bool
-	// Rejoining is that of [availability.Sight].
-	Rejoining bool
+	// Unsettled is that of [availability.Sight].
+	Unsettled bool
 	// Voting are the voters that have just answered that they vote; see also [Facts.Votes].
 	Voting []netip.Addr
 	Now    time.Time

@@ -135,6 +135,28 @@ func TestRejoiningHostClaimsNoOutage(t *testing.T) {
 	})
 }
 
+// A host that was cut off finds the others one by one. The first ones have a failed check, like itself.
+func TestHalfRejoinedHostClaimsNoOutage(t *testing.T) {
+	for _, cut := range []trouble{cableLoss, switchFault} {
+		nightOfName(t, quartet, func(n *night) {
+			returning, working := n.Hosts[0], n.Hosts[3]
+			for _, h := range n.Hosts[:3] {
+				n.inject(serviceCrash, h)
+			}
+			time.Sleep(10 * time.Second)
+			fault := n.inject(cut, returning)
+			time.Sleep(20 * time.Second)
+			heal := n.Net.Cut(func(from, to netip.Addr) bool { return from == working.Addr && to == returning.Addr })
+			n.repair(fault)
+			for range 8 {
+				time.Sleep(time.Second)
+				n.wantHeadline(returning, "!DOWN")
+			}
+			heal()
+		})
+	}
+}
+
 // Both hosts reboot in turn, and only one has a working service. Its last sign of life is seconds before its end.
 func TestOutageMayBeginBeforeCrash(t *testing.T) {
 	nightOfName(t, pair, func(n *night) {
