@@ -23,7 +23,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached, Refute: c.tester.Refute,
 		ListenerDown: func(name string) (time.Time, bool) { return c.ListenerDown(name) },
-		HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound,
+		HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound, FoundElsewhere: c.tester.Found,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
 	c.Commands.ProvenChecks = c.observer.Proven

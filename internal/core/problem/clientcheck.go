@@ -66,6 +66,14 @@ var (
 		Remedy: "Try the service from a client. Look at the network and the load of {host}, and bring back a standby that can run the check. " +
 			"To clear this warning without a standby, restart the daemon on {host}.",
 	})
+	// FailedWhileActive is the only one of these problems that a standby has. It raises no alert: the fault may be repaired.
+	FailedWhileActive = Define[Tests](Row{
+		Code: "failed-while-active", Kind: KindService, Severity: Info, Journaled: true,
+		Title: "the client-check of {alias} failed at {host} until another host took over", Reason: "{detail}",
+		Remedy: "If that fault is still there, {alias} is down again when it returns to {host}: nothing tests a standby from outside. " +
+			"Look at what differs there, such as the firewall, or the address at which the service listens. " +
+			"This report ends when {host} is active again, when its daemon restarts, or after a day.",
+	})
 	// TestedListenerDown stands in for tests that are missing. Unlike StillUnreached it is proved, so the history keeps it.
 	TestedListenerDown = Define[Tests](Row{
 		Code: "tested-listener-down", Kind: KindService, Severity: Critical, Clients: AllClients,

@@ -53,6 +53,8 @@ type Options struct {
 	WhyUnbound func(config.Duty) problem.Faults
 	// Refute is told of each alias whose clients this host serves: see [Tester.Refute].
 	Refute func(alias string)
+	// FoundElsewhere is [Tester.Found].
+	FoundElsewhere func(alias string, after time.Time) availability.State
 	// Changed is set when a problem has begun or ended.
 	Changed wake.Signal
 }
@@ -66,11 +68,13 @@ type Observer struct {
 	checks  map[string]clientCheck
 	watches map[string]*watch // of the aliases whose clients arrive at this host
 	planned time.Time         // when watches last began and ended
+	// suspicions are about the aliases that have left this host.
+	suspicions map[string]*suspicion
 }
 
 // NewObserver returns the observer of a host.
 func NewObserver(o Options) *Observer {
-	return &Observer{Options: o, outdated: wake.New(), watches: map[string]*watch{}}
+	return &Observer{Options: o, outdated: wake.New(), watches: map[string]*watch{}, suspicions: map[string]*suspicion{}}
 }
 
 // Apply takes the client checks of a configuration.
@@ -87,7 +91,7 @@ func (o *Observer) Apply(cfg *config.Config) {
 // NoteFailure takes that a health check has begun to fail here. Its service is tested at once: it counts as down until a test succeeds.
 func (o *Observer) NoteFailure() { o.outdated.Set() }
 
-// Problems returns what the testers have found. It ends at once when this host stops serving.
+// Problems returns what the testers have found. It ends at once when this host stops serving, and can leave a suspicion.
 func (o *Observer) Problems() (all []problem.Problem) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -99,6 +103,9 @@ func (o *Observer) Problems() (all []problem.Problem) {
 		}
 		if w != nil && len(w.problems) > 0 && isCurrent(w) {
 			all = append(all, w.problems...)
+		}
+		if s := o.suspicions[alias]; s != nil && s.hasHelped {
+			all = append(all, problem.FailedWhileActive.With(s.failure))
 		}
 	}
 	return all
@@ -235,7 +242,14 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		if o.watches[alias] != w && len(w.problems) > 0 {
 			o.announce(alias, w.expected, false)
 		}
+		if o.watches[alias] != nil || o.IsFailing(alias) { // a failed check has a problem of its own, whose end it shows
+			continue
+		}
+		if s := suspicionAfter(w, time.Now()); s != nil {
+			o.suspicions[alias] = s
+		}
 	}
+	o.weighSuspicions(time.Now())
 	o.planned = time.Now()
 	if isUrgent {
 		o.Changed.Set()

@@ -53,8 +53,9 @@ func TestMoveEndsOutage(t *testing.T) {
 			t.Fatal(err)
 		}
 		moved := time.Now()
-		c.Within(recovered+time.Second, "up", hasState(t, next, availability.Up)) // for a second, a host shows the facts that it has
-		c.Holds(10*time.Second, "up", hasState(t, next, availability.Up))
+		isUp := hasState(t, next, availability.Up, "failed at server-01 until another host took over")
+		c.Within(recovered+time.Second, "up", isUp) // for a second, a host shows the facts that it has
+		c.Holds(10*time.Second, "up", isUp)
 		wantTesters(t, c, 0, 2)
 		wantPeriod(t, next, availability.Down, blocked, moved)
 		return next
@@ -134,6 +135,45 @@ func TestMoveEndsFirewall(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, ended), "fails at server-01", "!fails at server-02", "!counted as down on server-02")
 		return c.Hosts[1]
+	})
+}
+
+// TestFormerHostStaysSuspect: the move has ended the outage, and not its cause. Only a test at that host shows the repair.
+func TestFormerHostStaysSuspect(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		former, next := c.Hosts[0], c.Hosts[1]
+		blockAt(c, former, sim.Refused)
+		time.Sleep(10 * time.Second)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		c.World.SetWays(nil)
+		time.Sleep(5 * time.Minute)
+		if wrong := hasState(t, c.Hosts[2], availability.Up, "failed at server-01 until another host took over: connection refused")(); wrong != "" {
+			t.Error(wrong)
+		}
+		if _, err := move(t, c, former); err != nil {
+			t.Fatal(err)
+		}
+		c.Within(recovered+time.Second, "no finding", hasState(t, c.Hosts[2], availability.Up))
+		return former
+	})
+}
+
+// TestSharedFaultLeavesNoSuspect: a fault that the next host has, too, says nothing about the former one.
+func TestSharedFaultLeavesNoSuspect(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		next := c.Hosts[1]
+		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Refused })
+		time.Sleep(10 * time.Second)
+		if _, err := move(t, c, next); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		c.World.SetWays(nil)
+		c.Within(recovered+time.Second, "no finding", hasState(t, next, availability.Up))
+		c.Holds(time.Minute, "no finding", hasState(t, next, availability.Up))
+		return next
 	})
 }
 
