@@ -80,6 +80,14 @@ type Accountable interface {
 	HaltAfter(ctx context.Context, primaryFault string) (PositionReport, error)
 }
 
+// KillAfter returns the reason of a kill during [Accountable.HaltAfter], from what the driver has seen.
+func KillAfter(primaryFault, seen string) string {
+	if primaryFault == "" {
+		return seen
+	}
+	return "this host gave up the role of primary: " + primaryFault + ". Then " + seen
+}
+
 // Supervised is a Server that systemd can run.
 type Supervised interface {
 	// SystemdUnit returns the unit of a server that a poll has found running, or "" if it has none.

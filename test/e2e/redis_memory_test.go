@@ -102,5 +102,8 @@ func TestRedisSlowCommand(t *testing.T) {
 		t.Errorf("the last copy was disturbed, and the client got: %s", reply)
 	}
 	d.healthyPair(t)
+	if history := client.mrkmctl(t, "why", "db", "--since", "5m"); !strings.Contains(history, "the daemon killed the database server") {
+		t.Errorf("the history does not say who has ended the first primary:\n%s", history)
+	}
 	d.complete(t)
 }

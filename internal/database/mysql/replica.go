@@ -74,12 +74,7 @@ func (rp *replica) connectReadOnly(ctx context.Context, primaryFault string) (*s
 // wait for a replica, because these would be confirmed. It also kills a server that runs without
 // its binary log: the next start restores the log.
 func (rp *replica) reuseOrKill(ctx context.Context, run, primaryFault string) (*session, error) {
-	kill := func(seen string) error {
-		if primaryFault != "" {
-			seen = "this host gave up the role of primary: " + primaryFault + ". Then " + seen
-		}
-		return rp.process.killBecause(seen)
-	}
+	kill := func(seen string) error { return rp.process.killBecause(database.KillAfter(primaryFault, seen)) }
 	c, err := rp.connector.connectExclusive(ctx)
 	if err != nil {
 		if ctx.Err() != nil || isRefused(err) {

@@ -40,8 +40,13 @@ func (ha *halter) setRestartRequested(requested bool) { ha.restartRequested.Stor
 
 // halt makes the server a replica that follows nobody.
 func (ha *halter) halt(ctx context.Context) (database.PositionReport, error) {
+	return ha.haltAfter(ctx, "")
+}
+
+// haltAfter is halt. primaryFault is why this host has just stopped being the primary, or "".
+func (ha *halter) haltAfter(ctx context.Context, primaryFault string) (database.PositionReport, error) {
 	defer ha.slotCopier.endRestartRequest()
-	c, err := ha.ensureReplica(ctx)
+	c, err := ha.ensureReplica(ctx, primaryFault)
 	if err != nil {
 		return database.PositionReport{}, err
 	}
@@ -51,7 +56,7 @@ func (ha *halter) halt(ctx context.Context) (database.PositionReport, error) {
 
 // ensureReplica makes the server run as a replica, and returns a connection to it. It kills a
 // writable server.
-func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
+func (ha *halter) ensureReplica(ctx context.Context, primaryFault string) (*session, error) {
 	p, running := ha.process.postmaster()
 	if !running {
 		return ha.launcher.startAndConnect(ctx, "")
@@ -60,6 +65,7 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 	if err != nil && ctx.Err() == nil && ha.process.isLockedReplica(ctx) {
 		return ha.awaitUnlocked(ctx)
 	}
+	killFor := "it had to become a replica, and the daemon could not query it"
 	if err != nil && ha.shouldWaitForStart(ctx, p, err) {
 		// After a crash this can take long, and another start would begin again.
 		c, err := ha.launcher.awaitRunning(ctx)
@@ -68,6 +74,7 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 		}
 		ha.opts.Log.Warn("database: the replica does not finish its shutdown; killing it and starting it again",
 			"alias", ha.opts.Alias)
+		killFor = "it did not finish its shutdown"
 	}
 	if err == nil {
 		ha.launcher.lastStart.NoteConnection()
@@ -88,8 +95,14 @@ func (ha *halter) ensureReplica(ctx context.Context) (*session, error) {
 		if isReplica {
 			return ha.restart(ctx, c, cmp.Or(why, startedOtherwise))
 		}
+		if err == nil {
+			killFor = "it had to become a replica, and was still a primary"
+		}
 	}
-	return ha.launcher.startAndConnect(ctx, "") // this kills the running server
+	if err := ha.process.killBecause(database.KillAfter(primaryFault, killFor)); err != nil {
+		return nil, err
+	}
+	return ha.launcher.startAndConnect(ctx, "")
 }
 
 // restart restarts a replica, unless it would not start again. It returns a new connection.

@@ -36,7 +36,7 @@ func (ha *halter) awaitUnlocked(ctx context.Context) (*session, error) {
 		return nil, err
 	}
 	c.close()
-	return ha.ensureReplica(ctx)
+	return ha.ensureReplica(ctx, "")
 }
 
 // endLock shuts such a primary down. That ends all transactions at once, as a kill does, and also tells the replicas.

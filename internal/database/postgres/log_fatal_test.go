@@ -71,7 +71,7 @@ func TestFailedStartByHand(t *testing.T) {
 	s.write(t, "standby.signal", "")
 	result := make(chan error)
 	go func() {
-		_, err := s.halter.ensureReplica(context.WithoutCancel(t.Context()))
+		_, err := s.halter.ensureReplica(context.WithoutCancel(t.Context()), "")
 		result <- err
 	}()
 	connections <- struct{}{}

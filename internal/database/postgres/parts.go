@@ -50,7 +50,7 @@ func newHostLayer(opts *Options) hostLayer {
 	}}
 	host.poll = &pollState{}
 	host.control = &controlFile{install: host.install, data: host.data, poll: host.poll}
-	host.process = &serverProcess{install: host.install, data: host.data}
+	host.process = &serverProcess{opts: opts, install: host.install, data: host.data}
 	host.local = &localConnector{data: host.data, process: host.process}
 	host.remote = &remoteConnector{opts: host.opts, install: host.install, data: host.data}
 	return host

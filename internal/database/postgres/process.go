@@ -22,6 +22,7 @@ import (
 // serverProcess finds, signals and kills the server's processes. It remembers nothing: postmaster.pid is
 // the only source.
 type serverProcess struct {
+	opts    *Options
 	install *installation
 	data    *dataDir
 	killing sync.Mutex // a second kill must not cut endLock short
@@ -98,6 +99,16 @@ func (pr *serverProcess) kill() error {
 		_ = syscall.Kill(p.pid, syscall.SIGQUIT) // it may have ended
 	}
 	return pr.data.Kill(quitTimeout)
+}
+
+// killBecause is like kill, and tells operators why if the server ran.
+func (pr *serverProcess) killBecause(why string) error {
+	_, ran := pr.postmaster()
+	err := pr.kill()
+	if ran && err == nil && pr.opts.OnKill != nil {
+		pr.opts.OnKill(why)
+	}
+	return err
 }
 
 // stop sends the server a signal, and waits until all of its processes have exited.

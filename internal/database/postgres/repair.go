@@ -116,7 +116,7 @@ func (rp *repairer) report() string {
 // history.
 func (rp *repairer) stopForRewind(ctx context.Context, from database.Source) (own database.History, err error) {
 	// A crashed server has to start first: pg_rewind cannot recover it beside standby.signal.
-	start := rp.halter.ensureReplica
+	start := func(ctx context.Context) (*session, error) { return rp.halter.ensureReplica(ctx, "") }
 	starting := ctx
 	if rp.data.IsIncomplete(repairing) {
 		limited, cancel := context.WithTimeout(ctx, walTimeout)

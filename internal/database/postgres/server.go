@@ -38,6 +38,8 @@ type Server struct {
 	upkeepLayer
 }
 
+var _ database.Accountable = (*Server)(nil)
+
 // Poll returns the status of the server. It changes nothing.
 func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	return s.poller.run(ctx)
@@ -51,6 +53,11 @@ func (s *Server) Reconcile(ctx context.Context) {
 // HaltReplication makes the server a replica that follows nobody, and returns its position.
 func (s *Server) HaltReplication(ctx context.Context) (database.PositionReport, error) {
 	return s.halter.halt(ctx)
+}
+
+// HaltAfter is part of [database.Accountable].
+func (s *Server) HaltAfter(ctx context.Context, primaryFault string) (database.PositionReport, error) {
+	return s.halter.haltAfter(ctx, primaryFault)
 }
 
 // Follow makes a halted server follow a primary.
@@ -102,6 +109,9 @@ func (s *Server) MarkLog(context.Context) func(context.Context) database.Ending 
 func (s *Server) Kill() error {
 	return s.process.kill()
 }
+
+// KillBecause is part of [database.Accountable].
+func (s *Server) KillBecause(why string) error { return s.process.killBecause(why) }
 
 // Repair removes the transactions that a primary lacks, and keeps their WAL.
 func (s *Server) Repair(
