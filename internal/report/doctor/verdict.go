@@ -20,7 +20,7 @@ type Verdict struct {
 	// Next is the command that says what to do; "": nobody has to do anything.
 	Next string `json:"next,omitempty"`
 	// State is set while the text is about subjects that are down or degraded. They have been so
-	// since Since, if that is known, and because of Causes.
+	// since Since, if that is known, and because of Causes. A critical verdict about an unknown state has only Causes.
 	State  availability.State `json:"state,omitzero"`
 	Since  time.Time          `json:"since,omitzero"`
 	Causes []Finding          `json:"causes,omitempty"`
@@ -68,6 +68,9 @@ func (a Assessment) Verdict() Verdict {
 	if v.Level == LevelInfo && len(a.Services) > 0 && !slices.ContainsFunc(a.findings, func(f Finding) bool { return f.Unknown }) &&
 		a.Services[0].State == availability.Up {
 		v.Text = allWork(a.Services) + ", but " + v.Text
+	}
+	if v.Level == LevelCritical && worst.Cause != "" { // a state that is unknown is as urgent as an outage
+		v.Causes = []Finding{worst}
 	}
 	if _, published := a.Service(worst.Alias); published {
 		v.Next += " " + string(shell.Word(worst.Alias))

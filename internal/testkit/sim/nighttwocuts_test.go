@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -110,4 +111,16 @@ func TestCutOffStandbyIsStopped(t *testing.T) {
 			n.wantHistory("!mysql-server was down")
 		})
 	}
+}
+
+// Two of three voters lose their power. The last host cannot tell that from a cut, and says what follows in both cases.
+func TestLastVoterSaysWhatToDo(t *testing.T) {
+	tellNight(t, exclusiveSetup, func(n *night, active *sim.Host) {
+		n.inject(powerLoss, n.Hosts[1])
+		n.inject(powerLoss, n.Hosts[2])
+		time.Sleep(20 * time.Second)
+		verdict := active.Core().Assess(n.t.Context()).Verdict()
+		wantWords(n.t, verdict.Text, "is unknown", "no quorum on this side")
+		wantWords(n.t, strings.Join(verdict.Explanation(), "\n"), "Cause: server-01 is isolated", "If they are off, boot them")
+	})
 }
