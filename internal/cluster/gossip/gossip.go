@@ -123,7 +123,8 @@ type Gossip struct {
 	deafness   deafness
 	hostName   atomic.Pointer[string] // of this node, when namesakes looked last
 	unplugged  atomic.Bool            // CutOff has found that the link is down; see outage.go
-	unsettled  atomic.Bool            // see IsUnsettled
+	unsettled  atomic.Bool            // this host is cut off, or was so a moment ago
+	inFlux     atomic.Bool            // see IsInFlux
 
 	bound       *sockets.Sockets // from Listen
 	link        *gate            // set by Run

@@ -57,6 +57,8 @@ func (s *session) watchOutage(now time.Time) time.Time {
 	}
 	settled := now.Sub(o.last) >= returnsWithin
 	g.unsettled.Store(!settled)
+	isOver := o.heard.IsZero()
+	g.inFlux.Store(!settled && (isOver || o.unplugged || g.peers.aliveCount() > 0))
 	if settled {
 		for _, of := range o.lost {
 			if p, _ := g.peers.get(of); p.status() == catalog.Dead && !g.removals.removed(of) {
@@ -71,8 +73,8 @@ func (s *session) watchOutage(now time.Time) time.Time {
 	return now.Add(time.Second)
 }
 
-// IsUnsettled reports whether this host is cut off, or has not had the time since to find all others again.
-func (g *Gossip) IsUnsettled() bool { return g.unsettled.Load() }
+// IsInFlux reports whether this host has no link, or is still losing the others in a cut of its own, or finding them after it.
+func (g *Gossip) IsInFlux() bool { return g.inFlux.Load() }
 
 // services returns attributes with the aliases for which this node is active: those that it keeps during an outage, and the
 // exclusive ones, which it releases when their leases end.

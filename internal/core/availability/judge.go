@@ -34,8 +34,8 @@ type Sight struct {
 	Occupied map[string]bool
 	// Outside reports that the own host takes no part in the cluster, or none yet, so it does not know what the others serve.
 	Outside bool
-	// Unsettled reports that the own host is cut off, or has not had the time since to find all others again.
-	Unsettled bool
+	// InFlux reports that the own host has no link, or is still losing the others in a cut of its own, or finding them after it.
+	InFlux bool
 	// Silent has the last heartbeats of hosts that have just fallen silent.
 	Silent map[netip.Addr]time.Time
 }
@@ -70,7 +70,7 @@ type Standing struct {
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
 func Judge(sight Sight) []Standing {
 	j := judge{Sight: sight, harms: map[Subject][]int{}, blinding: map[netip.Addr][]problem.Problem{}}
-	j.isolated = sight.Unsettled || sight.isIsolated()
+	j.isolated = sight.InFlux || sight.isIsolated()
 	j.failing, j.unheard, j.deaf = map[check]bool{}, sight.unheardHosts(), sight.deafHosts()
 	for i, p := range sight.Problems {
 		if p.Code == problem.CheckFails.Code {

@@ -117,6 +117,9 @@ func (ha *halter) restart(ctx context.Context, c *session, why database.RestartR
 	if ctx.Err() != nil {
 		return nil, ctx.Err() // a call that has been cancelled kills nothing
 	}
+	if err := ha.process.killBecause("it did not stop in time for a restart"); err != nil {
+		return nil, err
+	}
 	return ha.launcher.startAndConnect(ctx, "")
 }
 

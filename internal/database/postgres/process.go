@@ -90,21 +90,27 @@ const quitTimeout = 300 * time.Millisecond
 
 // kill ends the server with all of its processes: at once, unless [serverProcess.endLock] has to wait.
 func (pr *serverProcess) kill() error {
+	_, err := pr.killIfRunning()
+	return err
+}
+
+// killIfRunning is kill. Of two calls at once, only the first one finds that the server ran.
+func (pr *serverProcess) killIfRunning() (ran bool, _ error) {
 	pr.killing.Lock()
 	defer pr.killing.Unlock()
-	if p, ok := pr.postmaster(); ok {
+	p, ran := pr.postmaster()
+	if ran {
 		pr.endLock(p)
 	}
 	if p, ok := pr.postmaster(); ok {
 		_ = syscall.Kill(p.pid, syscall.SIGQUIT) // it may have ended
 	}
-	return pr.data.Kill(quitTimeout)
+	return ran, pr.data.Kill(quitTimeout)
 }
 
 // killBecause is like kill, and tells operators why if the server ran.
 func (pr *serverProcess) killBecause(why string) error {
-	_, ran := pr.postmaster()
-	err := pr.kill()
+	ran, err := pr.killIfRunning()
 	if ran && err == nil && pr.opts.OnKill != nil {
 		pr.opts.OnKill(why)
 	}

@@ -52,7 +52,7 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 	v, contacts := c.View(), c.contacts(others)
 	cluster := doctor.Cluster{Services: roster.Services(v, contacts), Port: c.Config().Gossip.Port, Now: time.Now()}
 	cluster.Voting, _ = c.others.voting.Load().([]netip.Addr)
-	cluster.JustStarted, cluster.Unsettled = justStarted, c.Gossip.IsUnsettled()
+	cluster.JustStarted, cluster.InFlux = justStarted, c.Gossip.IsInFlux()
 	members := roster.Hosts(v, contacts)
 	for _, member := range members {
 		h := doctor.Host{Host: member}

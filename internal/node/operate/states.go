@@ -147,7 +147,7 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 	statics := c.checkedStatics()
 	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics)}
 	sight.ResolverOf = map[netip.Addr][]string{self: c.dnsAliases()}
-	sight.Occupied, sight.Outside, sight.Unsettled = c.occupied(), c.Gossip.Excluded() != "", c.Gossip.IsUnsettled()
+	sight.Occupied, sight.Outside, sight.InFlux = c.occupied(), c.Gossip.Excluded() != "", c.Gossip.IsInFlux()
 	for _, p := range c.ownProblems() {
 		if !p.Host.IsValid() || p.Host == self {
 			sight.Problems = append(sight.Problems, p.At(self))

@@ -24,7 +24,7 @@ func mergeAlike(faults []*fault) (all []*fault) {
 		key := f.likeness()
 		merged := first[key]
 		if merged == nil {
-			merged = &fault{Problem: f.Problem, hosts: f.hosts, endsOutage: f.endsOutage, isPlanned: f.isPlanned, unheard: f.unheard, endsName: f.endsName}
+			merged = &fault{Problem: f.Problem, hosts: f.hosts, endsOutage: f.endsOutage, isPlanned: f.isPlanned, unheard: f.unheard, outvoted: f.outvoted, endsName: f.endsName}
 			first[key] = merged
 			all = append(all, merged)
 		}
@@ -35,7 +35,7 @@ func mergeAlike(faults []*fault) (all []*fault) {
 
 // likeness is equal for faults that differ only in their service, and do the same to it.
 func (f *fault) likeness() string {
-	does := []bool{len(f.down) > 0, len(f.prolonged) > 0, len(f.exposed) > 0, len(f.held) > 0, f.harmsAny(), f.endsOutage, f.unheard, f.endsName, len(f.misled) > 0}
+	does := []bool{len(f.down) > 0, len(f.prolonged) > 0, len(f.exposed) > 0, len(f.held) > 0, f.harmsAny(), f.endsOutage, f.unheard, f.outvoted, f.endsName, len(f.misled) > 0}
 	return fmt.Sprintf("%q %v %v", f.Likeness(), f.hosts, does)
 }
 

@@ -26,8 +26,8 @@ type Cluster struct {
 	Port  uint16 // of gossip
 	// JustStarted reports that this host waits for the first answer of another one, so Hosts and Services lack theirs.
 	JustStarted bool
-	// Unsettled is that of [availability.Sight].
-	Unsettled bool
+	// InFlux is that of [availability.Sight].
+	InFlux bool
 	// Voting are the voters that have just answered that they vote; see also [Facts.Votes].
 	Voting []netip.Addr
 	Now    time.Time
@@ -180,6 +180,8 @@ type fault struct {
 	// down, exposed and held are the services that are down because of it, lack a standby, or stay where they are.
 	down, exposed, held []string
 	unheard             bool // those only seem down, because the host that looks is isolated
+	// outvoted reports that this host has no quorum for one of those.
+	outvoted bool
 	// quorumless are the services whose failover would lack a quorum because of it.
 	quorumless []string
 	// prolonged are the services that are down for another cause, and stay down because of it.

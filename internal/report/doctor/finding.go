@@ -137,7 +137,7 @@ func (x *search) finding(f *fault) (Finding, problem.Severity) {
 // the text of the fault, and a risk after it.
 func (f *fault) consequence() (before, after string, severity problem.Severity) {
 	switch {
-	case f.unheard && len(f.quorumless) > 0:
+	case f.outvoted:
 		return "", "the state of " + some(f.down) + " is unknown, and there is no quorum on this side", problem.Critical
 	case f.unheard:
 		return "", "the state of " + some(f.down) + " is unknown", problem.Critical

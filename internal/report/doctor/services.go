@@ -140,9 +140,7 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		if f != nil {
 			f.down = append(f.down, s.Name)
 			f.unheard = f.unheard || standing.State == availability.Unknown
-			if f.unheard && !s.Quorum.Holds() {
-				f.quorumless = append(f.quorumless, s.Name)
-			}
+			f.outvoted = f.outvoted || standing.State == availability.Unknown && !s.Quorum.Holds()
 		} else if len(starting) > 0 {
 			x.add(problem.TakingOver.With(of).At(starting[0].Address))
 		} else {

@@ -87,7 +87,7 @@ func (x *search) heardElsewhere() map[netip.Addr]bool {
 func (x *search) judgeSubjects() {
 	sight := availability.Sight{Services: x.Services, Occupied: x.occupied, Untold: map[netip.Addr]bool{}}
 	sight.Outside, sight.Unanswered = x.isOutside() || x.JustStarted, x.unansweredSinceLoss()
-	sight.HeardElsewhere, sight.Unsettled = x.heardElsewhere(), x.Unsettled
+	sight.HeardElsewhere, sight.InFlux = x.heardElsewhere(), x.InFlux
 	for _, h := range x.Hosts {
 		sight.Hosts = append(sight.Hosts, h.Host)
 		sight.Untold[h.Address] = h.Untold != nil || h.Own && x.JustStarted // it has not found its problems again yet

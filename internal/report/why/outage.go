@@ -405,15 +405,22 @@ func (t *tenure) wasGivenUp() bool {
 const betweenAttempts = 35 * time.Second
 
 // addedUp makes one of the equal delays of an outage. A host records one for each of its attempts.
+// The attempts of the sum are the longest run without a longer pause.
 func addedUp(delays []Reason) (all []Reason) {
+	var runs []span // the latest one of each sum
 	for _, r := range delays {
-		if i := slices.IndexFunc(all, r.isLike); i >= 0 && r.isDelay() {
-			all[i].Seconds += r.Seconds
-			if r.attempts.from.Sub(all[i].attempts.to) <= betweenAttempts {
-				all[i].attempts.to = r.attempts.to
-			}
-		} else {
-			all = append(all, r)
+		i := slices.IndexFunc(all, r.isLike)
+		if i < 0 || !r.isDelay() {
+			all, runs = append(all, r), append(runs, r.attempts)
+			continue
+		}
+		all[i].Seconds += r.Seconds
+		if r.attempts.from.Sub(runs[i].to) > betweenAttempts {
+			runs[i].from = r.attempts.from
+		}
+		runs[i].to = r.attempts.to
+		if longest := all[i].attempts; runs[i].to.Sub(runs[i].from) > longest.to.Sub(longest.from) {
+			all[i].attempts = runs[i]
 		}
 	}
 	return all

@@ -157,6 +157,23 @@ func TestHalfRejoinedHostClaimsNoOutage(t *testing.T) {
 	}
 }
 
+// The doubt of a host that hears nobody ends when an operator removes all but one of the others.
+func TestRemovalEndsIsolation(t *testing.T) {
+	nightOfName(t, trio, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[0])
+		time.Sleep(10 * time.Second)
+		n.inject(powerLoss, n.Hosts[1])
+		n.inject(powerLoss, n.Hosts[2])
+		time.Sleep(time.Minute)
+		n.wantHeadline(n.Hosts[0], "is unknown")
+		if err := n.Hosts[0].Core().DeleteNodes(n.t.Context(), []string{"server-03"}); err != nil {
+			n.t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		n.wantHeadline(n.Hosts[0], "is DOWN")
+	})
+}
+
 // Both hosts reboot in turn, and only one has a working service. Its last sign of life is seconds before its end.
 func TestOutageMayBeginBeforeCrash(t *testing.T) {
 	nightOfName(t, pair, func(n *night) {
