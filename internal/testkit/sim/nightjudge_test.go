@@ -132,7 +132,8 @@ func (n *night) judgeStatus() {
 	if cannotTest {
 		repairTakes = verdictExpires
 	}
-	mustShow := n.failedAlways(now.Add(-faultTakes), now) && !n.isNewlyActive(faultShows)
+	awaitsOnlyTester := n.hasJustReturned(faultShows) && n.has(n.holder(), portDrops) // two of its tests have to time out
+	mustShow := n.failedAlways(now.Add(-faultTakes), now) && !n.isNewlyActive(faultShows) && !awaitsOnlyTester
 	switch {
 	case mustShow && state == availability.Up:
 		n.wrong("no client is served")
