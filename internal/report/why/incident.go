@@ -84,8 +84,11 @@ func (s *story) incidents(troubles []*trouble) (all []*Incident) {
 	near := func(at time.Time, after time.Duration) *Incident {
 		return last(all, func(in *Incident) bool { return span{in.from, in.to.Add(after)}.has(at) })
 	}
+	clients := s.clients()
 	for _, o := range slices.Concat(s.outages(), s.unproved()) {
-		all = append(all, s.outageIncident(o, troubles))
+		in := s.outageIncident(o, troubles)
+		in.Unsure = in.Unsure || !in.AtMost && s.bordersOnUnknown(o, clients)
+		all = append(all, in)
 	}
 	for i, t := range s.tenures {
 		if t.active != nil && near(t.active.Time, 0) == nil && near(t.from, 0) == nil {

@@ -213,9 +213,21 @@ func (s *story) wasOverAt(p *trouble, at time.Time) bool {
 func (s *story) extendHarmsToCrashes() {
 	for _, r := range s.serviceRecords() {
 		if run := r.event.run; run.crashed && (r.isHarm() || s.dutiless && r.isDown()) && r.endsWithDaemon() {
-			r.to = latest(r.to, s.crashTime(r.event.Node, run))
+			r.to = latest(r.to, earliest(s.crashTime(r.event.Node, run), s.refutation(r)))
 		}
 	}
+}
+
+// refutation returns when another host has found a host for a name that a record has without one; forever: none has.
+// The end of that record can have been lost with the power.
+func (s *story) refutation(r *record) time.Time {
+	first := forever
+	for _, other := range s.serviceRecords() {
+		if r.event.Entry.Vacant && other.state == availability.Up && other.from.After(r.from) {
+			first = earliest(first, other.from)
+		}
+	}
+	return first
 }
 
 // recordsOn returns the states that a host has recorded of the alias, the oldest first.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/journal"
@@ -81,4 +82,12 @@ func (s *story) lossOfAllHosts() *outage {
 	}
 	mayBeIsolated := 2*len(s.runs) <= len(s.nodes) && slices.ContainsFunc(hosts, roster.Candidate.IsSilent)
 	return &outage{span: span{lastOne.Since, forever}, reasons: []Reason{{Code: Unknown, Time: lastOne.Since}}, unsure: mayBeIsolated}
+}
+
+// bordersOnUnknown reports whether the state of the clients is unknown just before or after an outage, which can then be longer.
+// A last heartbeat is a beginning of its own: the host has run until then.
+func (s *story) bordersOnUnknown(o *outage, clients Lane) bool {
+	isUnknown := func(t time.Time) bool { return t.Before(s.now) && clients.at(t).availability() == availability.Unknown }
+	followsHeartbeat := o.reasons[0].Code == Silence && (o.next == nil || !o.next.seen)
+	return !followsHeartbeat && isUnknown(o.from.Add(-moment)) || !o.lasts() && isUnknown(o.to.Add(moment))
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
@@ -171,6 +172,30 @@ func TestRemovalEndsIsolation(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		n.wantHeadline(n.Hosts[0], "is DOWN")
+	})
+}
+
+// A witness loses its power before it has saved the end of an outage, and the host that has ended it sends no journal.
+func TestLostEndOfOutageOfName(t *testing.T) {
+	nightOfName(t, trio, func(n *night) {
+		n.inject(serviceCrash, n.Hosts[0])
+		n.inject(serviceCrash, n.Hosts[2])
+		crash := n.inject(serviceCrash, n.Hosts[1])
+		time.Sleep(3 * time.Second)
+		n.awaitSignOfLife(0)
+		n.repair(crash)
+		for standingOn(n.t, n.Hosts[2]).State != availability.Up {
+			time.Sleep(100 * time.Millisecond)
+		}
+		served, off := time.Now(), n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(10500 * time.Millisecond)
+		n.repair(off)
+		time.Sleep(6 * time.Second)
+		n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(12 * time.Second)
+		if past := n.judgeHistory(); past.Incidents[0].End.Sub(served).Abs() > inexact {
+			n.t.Errorf("clients were served from %v on:\n%s", served.UTC(), past.Text())
+		}
 	})
 }
 

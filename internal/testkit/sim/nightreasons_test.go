@@ -26,18 +26,26 @@ func (n *night) judgeCount(past why.History) {
 			return in.Out > 0 && in.Times == 1 && in.Begin.Before(ended) && cmp.Or(in.End, past.Until).After(p.From)
 		}
 		isSecond := !ended.IsZero() && p.From.After(ended) && !slices.ContainsFunc(past.Incidents, hasBoth)
-		if isSecond && !isUnknownAt(past, ended) && n.failedAlways(ended.Add(-inexact), p.From.Add(inexact)) {
+		if isSecond && !n.excusesPause(past, ended, p.From) && n.failedAlways(ended.Add(-inexact), p.From.Add(inexact)) {
 			n.wrong("one outage is told as two, with a pause of %v at %s", p.From.Sub(ended), ended.UTC().Format(time.TimeOnly))
 		}
 		ended = p.To
 	}
 }
 
-// isUnknownAt reports whether a history that lacks a journal says so of the moment after a time.
-func isUnknownAt(past why.History, at time.Time) bool {
-	return len(past.Missing) > 0 && slices.ContainsFunc(past.Uptimes, func(u why.Uptime) bool {
-		return slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return g.From.Equal(at) })
+// excusesPause reports whether no history could know that the client failed between two outages. It has to say so if a journal is
+// missing, or if the other side of a split may have served. A fault that only tests show needs two of them after a recovery.
+func (n *night) excusesPause(past why.History, from, to time.Time) bool {
+	had := func(troubles ...trouble) bool {
+		return slices.ContainsFunc(n.faults, func(f *nightFault) bool {
+			return slices.Contains(troubles, f.trouble) && f.from.Before(from) && cmp.Or(f.to, to).After(from)
+		})
+	}
+	isUnknown := slices.ContainsFunc(past.Uptimes, func(u why.Uptime) bool {
+		return slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return g.From.Sub(from).Abs() < time.Second })
 	})
+	isTooShort := to.Sub(from) < 2*time.Second && len(n.candidates) == 2 && had(ofClients...)
+	return isUnknown && (len(past.Missing) > 0 || had(uplinkLoss)) || isTooShort
 }
 
 // longOutage is longer than any failover, so the other hosts need a reason, too.

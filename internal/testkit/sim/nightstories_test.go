@@ -60,7 +60,7 @@ func TestHistoryDuringTakeover(t *testing.T) {
 			n.watch(10 * time.Second)
 			n.inject(powerLoss, active)
 			time.Sleep(2 * time.Second)
-			n.wantHistory("was down for 1", "connection refused", "!no outage", "!is down")
+			n.wantHistory("was down for at least 1", "connection refused", "!no outage", "!is down")
 		})
 	}
 }
