@@ -65,7 +65,7 @@ func (x *search) missingHosts() {
 		together := func(o *Host) bool {
 			return o != h && o.Status == catalog.Dead && o.Since.Sub(h.Since).Abs() < atOnce && !fellSilentApart(h, o) && !answers(o)
 		}
-		if h.Status == catalog.Dead && !answers(h) && slices.ContainsFunc(silent, together) {
+		if h.Status == catalog.Dead && !answers(h) && !x.InFlux && slices.ContainsFunc(silent, together) {
 			row = problem.DeadTogether
 		}
 		x.add(row.With(problem.Silence{Address: h.Address, Port: x.Port, Since: h.AwaySince()}).At(h.Address))
@@ -85,6 +85,8 @@ func (x *search) silenceRow(h *Host) problem.Typed[problem.Silence] {
 		return problem.DeadDaemon
 	case x.mayHoldVIP(h):
 		return problem.DeadWithVIP
+	case x.InFlux:
+		return problem.DeadInFlux
 	}
 	return problem.Dead
 }

@@ -140,7 +140,8 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		if f != nil {
 			f.down = append(f.down, s.Name)
 			f.unheard = f.unheard || standing.State == availability.Unknown
-			f.outvoted = f.outvoted || standing.State == availability.Unknown && !s.Quorum.Holds()
+			namesQuorum := f.Code == problem.NoVoters.Code
+			f.outvoted = f.outvoted || standing.State == availability.Unknown && !s.Quorum.Holds() && !namesQuorum
 		} else if len(starting) > 0 {
 			x.add(problem.TakingOver.With(of).At(starting[0].Address))
 		} else {

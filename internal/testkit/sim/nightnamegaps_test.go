@@ -151,7 +151,7 @@ func TestHalfRejoinedHostClaimsNoOutage(t *testing.T) {
 			n.repair(fault)
 			for range 8 {
 				time.Sleep(time.Second)
-				n.wantHeadline(returning, "!DOWN")
+				n.wantHeadline(returning, "!DOWN", "!dead")
 			}
 			heal()
 		})

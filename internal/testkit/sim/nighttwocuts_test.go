@@ -124,3 +124,24 @@ func TestLastVoterSaysWhatToDo(t *testing.T) {
 		wantWords(n.t, strings.Join(verdict.Explanation(), "\n"), "Cause: server-01 is isolated", "If they are off, boot them")
 	})
 }
+
+// Two hosts lose their power in turn. Only the third one knows that, and its journal is missing.
+func TestCrashesInTurnWithoutTheWitness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, pairAndThird, false, 1)
+		defer n.Stop()
+		n.inject(serviceFreeze, n.Hosts[1])
+		n.awaitSignOfLife(0)
+		time.Sleep(time.Second)
+		first := n.inject(powerLoss, n.Hosts[0])
+		n.awaitSignOfLife(2)
+		third := n.inject(powerLoss, n.Hosts[2])
+		n.repair(third)
+		time.Sleep(20 * time.Second)
+		n.repair(first)
+		time.Sleep(10 * time.Second)
+		n.inject(daemonStop, n.Hosts[1])
+		time.Sleep(15 * time.Second)
+		n.judgeHistory()
+	})
+}
