@@ -87,8 +87,9 @@ var (
 	DeadWithVIP = Dead.If("a machine answers for a virtual IP that it had", Row{
 		Title: "{host} does not respond", Reason: "a machine still answers for its virtual IP", Remedy: lookThere + forget,
 	})
-	DeadInFlux = Dead.If("the host that reports is cut off, or was so a moment ago", Row{
-		Title: "no contact with {host} since this host was cut off", Remedy: "Ask on another host, or again when the network of this one has worked for 10 s.",
+	DeadInFlux = Dead.If("the host that reports has lately heard nobody", Row{
+		Title: "no contact with {host}", Reason: "this host has lately heard no other one, so the fault may be its own",
+		Remedy: "Ask on another host, or again in 10 s. " + lookThere,
 	})
 	DeadMachine = Define[Silence](Row{
 		Code: "dead-machine", Kind: KindDead, Severity: Warning, Effect: Stops, Explains: ofMissingHost, Journaled: true, Alert: "MurakumoNodeLost",

@@ -180,7 +180,7 @@ type fault struct {
 	// down, exposed and held are the services that are down because of it, lack a standby, or stay where they are.
 	down, exposed, held []string
 	unheard             bool // those only seem down, because the host that looks is isolated
-	// outvoted reports that this host has no quorum for one of those.
+	// outvoted reports that this host has no quorum for one of the services that seem down, and that the fault itself does not say so.
 	outvoted bool
 	// quorumless are the services whose failover would lack a quorum because of it.
 	quorumless []string

@@ -218,12 +218,15 @@ func (s *story) extendHarmsToCrashes() {
 	}
 }
 
-// refutation returns when another host has found a host for a name that a record has without one; forever: none has.
-// The end of that record can have been lost with the power.
+// refutation returns when a name was found up again after the journal of a crashed daemon ends, in which no host
+// serves it; forever: it was not. The end of that record can have been lost with the power.
 func (s *story) refutation(r *record) time.Time {
 	first := forever
+	if !r.event.Entry.Vacant {
+		return first
+	}
 	for _, other := range s.serviceRecords() {
-		if r.event.Entry.Vacant && other.state == availability.Up && other.from.After(r.from) {
+		if other.state == availability.Up && other.from.After(r.to.Add(-moment)) {
 			first = earliest(first, other.from)
 		}
 	}

@@ -327,7 +327,8 @@ func (s *story) dateCrash(node netip.Addr, r *run) (at time.Time, isBound bool) 
 		witnessed = witnessed || e.Node != node && s.involves(e.Node) && e.run.has(down.from) && e.run.has(down.to)
 	}
 	var sign time.Time
-	if lacksJournal := func(c roster.Candidate) bool { return !s.hasJournal(c.Address, r.to) }; !slices.ContainsFunc(s.service.Candidates, lacksJournal) {
+	lacksJournal := func(c roster.Candidate) bool { return !s.hasJournal(c.Address, r.to) }
+	if !slices.ContainsFunc(s.service.Candidates, lacksJournal) {
 		_, sign = s.allCrashed(r) // otherwise nothing shows that they went together
 	}
 	if tests := s.testsOfSilent(node, down); tests != nil { // the others have outlived it

@@ -85,9 +85,11 @@ func (s *story) lossOfAllHosts() *outage {
 }
 
 // bordersOnUnknown reports whether the state of the clients is unknown just before or after an outage, which can then be longer.
-// A last heartbeat is a beginning of its own: the host has run until then.
 func (s *story) bordersOnUnknown(o *outage, clients Lane) bool {
 	isUnknown := func(t time.Time) bool { return t.Before(s.now) && clients.at(t).availability() == availability.Unknown }
+	// The silent host has run until its last heartbeat. Only the journal of the host that takes over has that time.
 	followsHeartbeat := o.reasons[0].Code == Silence && (o.next == nil || !o.next.seen)
-	return !followsHeartbeat && isUnknown(o.from.Add(-moment)) || !o.lasts() && isUnknown(o.to.Add(moment))
+	hasExisted := slices.ContainsFunc(clients[:clients.index(o.from)], func(before Stretch) bool { return before.State != "" })
+	mayBeOlder := hasExisted && !followsHeartbeat && isUnknown(o.from.Add(-moment))
+	return mayBeOlder || !o.lasts() && isUnknown(o.to.Add(moment))
 }

@@ -158,6 +158,21 @@ func TestHalfRejoinedHostClaimsNoOutage(t *testing.T) {
 	}
 }
 
+// A host that comes back cannot know why another one is missing. It names no time and no cause until it has had the time to find it.
+func TestDeadHostAfterOwnCut(t *testing.T) {
+	nightOfName(t, trio, func(n *night) {
+		n.inject(powerLoss, n.Hosts[2])
+		time.Sleep(10 * time.Minute)
+		cable := n.inject(cableLoss, n.Hosts[0])
+		time.Sleep(20 * time.Second)
+		n.repair(cable)
+		time.Sleep(6 * time.Second)
+		n.wantHeadline(n.Hosts[0], "no contact with server-03", "!since")
+		time.Sleep(10 * time.Second)
+		n.wantHeadline(n.Hosts[0], "server-03 is dead or cut off")
+	})
+}
+
 // The doubt of a host that hears nobody ends when an operator removes all but one of the others.
 func TestRemovalEndsIsolation(t *testing.T) {
 	nightOfName(t, trio, func(n *night) {

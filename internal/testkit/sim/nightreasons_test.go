@@ -42,10 +42,10 @@ func (n *night) excusesPause(past why.History, from, to time.Time) bool {
 		})
 	}
 	isUnknown := slices.ContainsFunc(past.Uptimes, func(u why.Uptime) bool {
-		return slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return g.From.Sub(from).Abs() < time.Second })
+		return slices.ContainsFunc(u.Gaps, func(g availability.Gap) bool { return g.From.Equal(from) })
 	})
 	isTooShort := to.Sub(from) < 2*time.Second && len(n.candidates) == 2 && had(ofClients...)
-	return isUnknown && (len(past.Missing) > 0 || had(uplinkLoss)) || isTooShort
+	return isUnknown && (len(past.Missing) > 0 || had(uplinkLoss)) || n.isInUntoldSplit(from, past) || isTooShort
 }
 
 // longOutage is longer than any failover, so the other hosts need a reason, too.

@@ -125,6 +125,27 @@ func TestLastVoterSaysWhatToDo(t *testing.T) {
 	})
 }
 
+// The second voter has just lost its power, and is not missed yet.
+func TestLostQuorumIsNamedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, exclusiveSetup, pairAndThird, false, 1)
+		defer n.Stop()
+		n.inject(serviceFreeze, n.Hosts[1])
+		n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(12 * time.Second)
+		n.inject(powerLoss, n.Hosts[2])
+		named := 0
+		for range 12 {
+			time.Sleep(time.Second)
+			text := n.Hosts[1].Core().Assess(t.Context()).Verdict().Text
+			named = max(named, strings.Count(text, "no quorum"))
+		}
+		if named != 1 {
+			t.Errorf("a headline has the lost quorum %d times", named)
+		}
+	})
+}
+
 // Two hosts lose their power in turn. Only the third one knows that, and its journal is missing.
 func TestCrashesInTurnWithoutTheWitness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
