@@ -125,7 +125,7 @@ var OfNewClients = []Code{ListenerFull.Code, ListenerStarved.Code}
 var AnswersWithError = DefineFault[None](FaultRow{
 	Code: "answers-with-error", Title: "a server answers a client check, but not as expected",
 	Reason: "a server answers at the address",
-	Remedy: "Correct what the answer names, in the service or in client-check. The log of the server can say more. If the answer is not from this service, look for another program at that port, or another machine with the address.",
+	Remedy: "Correct what the answer names, in the service or in client-check. The log of the server can say more. If clients are served, it refuses only the standbys: let them in. If the answer is not from this service, look for another program at that port, or another machine with the address.",
 })
 
 // BackendAnswers stands beside [AnswersWithError] if the check tests a listener, which only passes answers on.

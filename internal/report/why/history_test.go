@@ -34,15 +34,11 @@ func TestBegins(t *testing.T) {
 	}
 }
 
-// Only the active host records what its clients got, so a missing journal can hide an outage in any incident.
-func TestIncidentsWithoutAJournal(t *testing.T) {
+// An incident can lie in a time that is unknown, also with all journals.
+func TestOtherIncidentsDenyNoOutage(t *testing.T) {
 	h := History{Incidents: []Incident{{}}}
-	if got := h.Short(); !strings.Contains(got, "1 incident without an outage") {
-		t.Errorf("with all journals: %s", got)
-	}
-	h.Missing = []string{"srv1"}
 	if got := h.Short(); !strings.Contains(got, "1 incident of which no outage is known") {
-		t.Errorf("without a journal: %s", got)
+		t.Error(got)
 	}
 }
 

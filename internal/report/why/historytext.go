@@ -28,11 +28,8 @@ func (h History) Short() string {
 	b.WriteString(h.heading())
 	outages := selected(h.Incidents, func(i Incident) bool { return i.mayHaveHarmed() })
 	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
-	switch others := len(h.Incidents) - len(outages); {
-	case others > 0 && len(h.Missing) > 0: // as in sum
+	if others := len(h.Incidents) - len(outages); others > 0 {
 		fmt.Fprintf(&b, "  and %s of which no outage is known\n", count(others, "incident"))
-	case others > 0:
-		fmt.Fprintf(&b, "  and %s without an outage\n", count(others, "incident"))
 	}
 	return b.String()
 }

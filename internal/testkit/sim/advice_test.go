@@ -100,7 +100,7 @@ func TestOneOutageOfAUnit(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		blockAt(c, nil, sim.Refused)
 		time.Sleep(20 * time.Second)
-		wantWords(t, historyOn(t, h, sim.Service, began).Short(), "1 outage", "!degraded", "!without an outage")
+		wantWords(t, historyOn(t, h, sim.Service, began).Short(), "1 outage", "!degraded", "!no outage is known")
 		return h
 	})
 }
