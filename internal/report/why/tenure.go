@@ -349,13 +349,25 @@ func (r *replay) noteHealth(e *Event) {
 		r.judged = true
 	case journal.Unreachable:
 		r.down = r.lapse(e.began(), Reason{Code: LinkDown, Node: r.node, Detail: e.Entry.Error})
+		r.down.to = r.removedAfter(e.Time)
 	case journal.Diverted:
 		r.diverted = r.lapse(e.Time, Reason{Code: Diverted, Node: r.node, Detail: e.Entry.Error})
+		r.diverted.to = r.removedAfter(e.Time)
 	case journal.Delivered, journal.Started:
 		finish(&r.diverted, e.Time)
 	case journal.Reachable:
 		finish(&r.down, e.Time)
 	}
+}
+
+// removedAfter returns when the host has next given up the alias, or forever. It records no end of what its duty had noted until then.
+func (r *replay) removedAfter(at time.Time) time.Time {
+	for _, l := range r.withdrawn {
+		if l.from.After(at) {
+			return l.from
+		}
+	}
+	return forever
 }
 
 // addedAgainAfter returns when the host has got the alias back that it gave up after a time, or forever. Its check is a new one then.

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -164,5 +165,34 @@ func TestCrashesInTurnWithoutTheWitness(t *testing.T) {
 		n.inject(daemonStop, n.Hosts[1])
 		time.Sleep(15 * time.Second)
 		n.judgeHistory()
+	})
+}
+
+// All links are down, and reloads take the service from its active host and bring it back. That host notes no end of its cut.
+func TestServiceRemovedDuringCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, quartet, false, 1)
+		defer n.Stop()
+		var cables []*nightFault
+		for _, h := range n.Hosts {
+			cables = append(cables, n.inject(cableLoss, h))
+		}
+		active, file := n.Hosts[0], *n.Hosts[0].File()
+		reload := func(edit func(*config.Config)) {
+			active.Edit(edit)
+			if err := active.Reload(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(300 * time.Millisecond)
+		reload(func(c *config.Config) { c.Aliases, c.HealthChecks, c.Duties = nil, nil, nil })
+		time.Sleep(3 * time.Second)
+		reload(func(c *config.Config) { *c = file })
+		time.Sleep(21 * time.Second)
+		for _, cable := range cables {
+			n.repair(cable)
+		}
+		time.Sleep(20 * time.Second)
+		n.wantHistory("1 outage", "was down for", "the network link of eth0 is down", "!unknown")
 	})
 }
