@@ -103,7 +103,7 @@ func TestRedisSlowCommand(t *testing.T) {
 	}
 	d.healthyPair(t)
 	if history := client.mrkmctl(t, "why", "db", "--since", "5m"); !strings.Contains(history, "the daemon killed the database server") {
-		t.Errorf("the history does not say who has ended the first primary:\n%s", history)
+		t.Errorf("the history lacks the kill of the first primary:\n%s", history)
 	}
 	d.complete(t)
 }

@@ -12,7 +12,7 @@ import (
 // from outside, so nothing shows whether the fault is still there.
 
 const (
-	// awaitsNextHost is how long the first tests at the next host still tell whether the move has helped.
+	// awaitsNextHost is how long a suspicion waits for the first test result at the next active host.
 	awaitsNextHost = time.Minute
 	// suspicionLasts is when a suspicion ends without a test.
 	suspicionLasts = 24 * time.Hour

@@ -218,8 +218,8 @@ func (s *story) extendHarmsToCrashes() {
 	}
 }
 
-// refutation returns when a name was found up again after the journal of a crashed daemon ends, in which no host
-// serves it; forever: it was not. The end of that record can have been lost with the power.
+// refutation returns the first "up" record after the end of r, or forever. r is the last record of a crashed daemon.
+// It counts only if r says that no host serves the name: the entry that ended r can have been lost in the crash.
 func (s *story) refutation(r *record) time.Time {
 	first := forever
 	if !r.event.Entry.Vacant {
