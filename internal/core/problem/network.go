@@ -14,7 +14,7 @@ var ofPaths = []Code{Unheard.Code, Deaf.Code, SlowPath.Code, Loss.Code, MTU.Code
 var ofUDP = []Code{NoReport.Code, NoLease.Code, VIPOccupied.Code, SlowPath.Code, Loss.Code, MTU.Code, NoTCP.Code}
 
 // OfBackends follows from a [LinkDown] of the host's own address. That of another interface does not explain it.
-var OfBackends = []Code{NoBackend.Code, OnlyBackups.Code, BackendOut.Code, BackendUnresolved.Code, NoNamesBelow.Code}
+var OfBackends = []Code{NoBackend.Code, OnlyBackups.Code, BackendOut.Code, BackendAwaited.Code, BackendUnresolved.Code, NoNamesBelow.Code}
 
 // andRoutes ends a remedy for lost packets: nothing tells a firewall from a wrong route on the way, or from packets that come too late.
 const andRoutes = " If it is, look for a saturated link, and at the routes between them: ip route get ADDRESS"

@@ -57,7 +57,7 @@ func (l *loop) open(a *acceptor, client netio.Socket, from netip.AddrPort, cfg *
 	}
 	if expectsHeader(cfg, from.Addr()) {
 		c.state = readingHeader
-		l.await(c, &a.opening)
+		l.await(c, &a.heading)
 		return
 	}
 	l.dial(c)
@@ -142,6 +142,7 @@ func (l *loop) refused(c *conn, b *Backend, began int64, why error) {
 func (l *loop) dropBackend(c *conn, why error) {
 	c.backendSocket.Close()
 	l.refused(c, c.backend, c.since, why)
+	l.leave(c)
 	c.backend.Active.Add(-1)
 	c.backend, c.backendSocket = nil, netio.None
 	// This turn may still have events of that socket.

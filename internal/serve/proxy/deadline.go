@@ -16,8 +16,19 @@ type queue struct{ first, last *conn }
 // await starts the wait of a connection.
 func (l *loop) await(c *conn, q *queue) {
 	l.leave(c)
-	c.queue, c.since = q, l.now
-	c.before = q.last
+	c.since = l.now
+	q.add(c)
+}
+
+// markOverdue lets a connection go on waiting for its backend, and tells the pool.
+func (l *loop) markOverdue(c *conn) {
+	l.leave(c)
+	c.listener.overdue.add(c)
+	c.listener.pool.addOverdue(c.backend, instant(c.since))
+}
+
+func (q *queue) add(c *conn) {
+	c.queue, c.before = q, q.last
 	if q.last != nil {
 		q.last.after = c
 	} else {
@@ -31,6 +42,9 @@ func (l *loop) leave(c *conn) {
 	q := c.queue
 	if q == nil {
 		return
+	}
+	if q == &c.listener.overdue {
+		c.listener.pool.removeOverdue(c.backend)
 	}
 	if c.before != nil {
 		c.before.after = c.after
@@ -66,7 +80,10 @@ func (l *loop) nextDeadline() int64 {
 	var next int64
 	for _, a := range l.owned {
 		cfg := a.cfg.Load()
-		for _, d := range [...]int64{a.retry, a.again, a.opening.deadline(cfg.ConnectTimeout), a.idling.deadline(cfg.IdleTimeout)} {
+		for _, d := range [...]int64{
+			a.retry, a.again, a.heading.deadline(cfg.ConnectTimeout), a.opening.deadline(min(overdueAfter, cfg.ConnectTimeout)),
+			a.overdue.deadline(cfg.ConnectTimeout), a.idling.deadline(cfg.IdleTimeout),
+		} {
 			if d != 0 && (next == 0 || d < next) {
 				next = d
 			}
@@ -105,17 +122,29 @@ func (l *loop) expire() {
 			l.tryAgain(a)
 		}
 		cfg := a.cfg.Load()
-		for c := a.opening.late(l.now, cfg.ConnectTimeout); c != nil; c = a.opening.late(l.now, cfg.ConnectTimeout) {
-			if c.state == readingHeader {
-				a.rejected.Add(1)
-				a.badHeader(c.from, os.ErrDeadlineExceeded)
-				l.reset(c)
-				continue
-			}
-			l.dropBackend(c, os.NewSyscallError("connect", syscall.Errno(unix.ETIMEDOUT)))
-		}
-		for c := a.idling.late(l.now, cfg.IdleTimeout); c != nil; c = a.idling.late(l.now, cfg.IdleTimeout) {
-			l.finish(c)
-		}
+		l.eachLate(&a.heading, cfg.ConnectTimeout, (*loop).missHeader)
+		l.eachLate(&a.overdue, cfg.ConnectTimeout, (*loop).missBackend)
+		l.eachLate(&a.opening, cfg.ConnectTimeout, (*loop).missBackend)
+		l.eachLate(&a.opening, overdueAfter, (*loop).markOverdue)
+		l.eachLate(&a.idling, cfg.IdleTimeout, (*loop).finish)
 	}
+}
+
+// eachLate calls a function for the connections of a queue that have waited for d. It has to end their waits.
+func (l *loop) eachLate(q *queue, d time.Duration, end func(*loop, *conn)) {
+	for c := q.late(l.now, d); c != nil; c = q.late(l.now, d) {
+		end(l, c)
+	}
+}
+
+// missHeader resets a client that has not sent its PROXY header in time.
+func (l *loop) missHeader(c *conn) {
+	c.listener.rejected.Add(1)
+	c.listener.badHeader(c.from, os.ErrDeadlineExceeded)
+	l.reset(c)
+}
+
+// missBackend gives up a backend that has not answered in time.
+func (l *loop) missBackend(c *conn) {
+	l.dropBackend(c, os.NewSyscallError("connect", syscall.Errno(unix.ETIMEDOUT)))
 }

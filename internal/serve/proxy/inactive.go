@@ -50,17 +50,17 @@ func (p *Pool) Inactive(cfg *config.Proxy) []*Backend {
 
 // cutInactive ends the connections and sessions of inactive backends after each change of the pool,
 // until ctx is done. It has its own goroutine, because the event loops change the pool, too. It also
-// tells when the last backend goes, and when one is back.
+// tells when the [outlook] changes.
 func (s *service) cutInactive(ctx context.Context) {
-	hadBackend := true
+	var told outlook
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.pool.arranged:
 		}
-		if has := s.hasBackend(); has != hadBackend {
-			hadBackend = has
+		if now := s.outlook(); now != told {
+			told = now
 			s.opts.Changed.Set()
 		}
 		inactive := s.pool.Inactive(s.cfg.Load())

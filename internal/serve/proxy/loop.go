@@ -44,7 +44,9 @@ type acceptor struct {
 	paused  bool
 	scarce  bool  // descriptors have run out, and clients have waited ever since
 	retry   int64 // when to accept again after descriptors ran out; 0: not paused for that
+	heading queue // connections that wait for their PROXY header
 	opening queue // connections that wait for a backend
+	overdue queue // those that have done so for overdueAfter
 	idling  queue // connections without data, if there is an idle-timeout
 	held    queue // connections that no backend accepted, if they may wait
 	again   int64 // when to look for a backend for them; 0: there are none

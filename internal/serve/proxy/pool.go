@@ -76,6 +76,7 @@ type Backend struct {
 	failingSince    time.Time // see [State]
 	onlyUnconnected bool      // each failure since then got no connection to the backend
 	glitches        glitches
+	overdue         overdue
 	readmittedAt    time.Time // zero once it has answered; see isOnTrial
 }
 
@@ -454,6 +455,8 @@ type State struct {
 
 	failure error // the error that Why has in words
 	flaky   error // see [glitches.flaky]
+
+	awaitedSince time.Time // see [Backend.awaitedSince]
 }
 
 // State returns the state of one backend.
@@ -461,7 +464,7 @@ func (p *Pool) State(b *Backend) State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
-	s.flaky = b.glitches.flaky()
+	s.flaky, s.awaitedSince = b.glitches.flaky(), b.awaitedSince()
 	switch {
 	case b.gone:
 		s.Status = "gone"

@@ -87,10 +87,15 @@ func (s *service) whyFull() string {
 	return ""
 }
 
-// hasBackend reports whether a backend gets clients.
-func (s *service) hasBackend() bool {
-	return slices.ContainsFunc(s.pool.Backends(), func(b *Backend) bool {
+// outlook is what the backends mean for a new client.
+type outlook struct{ findsNone, mayWait bool }
+
+func (s *service) outlook() outlook {
+	o := outlook{findsNone: true}
+	for _, b := range s.pool.Backends() {
 		state := s.pool.State(b)
-		return state.Weight > 0 && state.Status == "up"
-	})
+		o.findsNone = o.findsNone && (state.Weight == 0 || state.Status != "up")
+		o.mayWait = o.mayWait || state.keepsWaiting()
+	}
+	return o
 }

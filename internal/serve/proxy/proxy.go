@@ -39,7 +39,7 @@ type Options struct {
 	// got them last in the previous run. SaveClaimedPorts must not wait. Both may be nil.
 	ClaimedPorts     []string
 	SaveClaimedPorts func([]string)
-	// Changed is set when a listener fails to listen, loses its last backend, or has one again. It may be nil.
+	// Changed is set when a listener fails to listen, or its [outlook] changes. It may be nil.
 	Changed wake.Signal
 	// resolveInterval is the time between lookups: the system's resolver returns no TTL.
 	resolveInterval time.Duration

@@ -30,6 +30,7 @@ func (s *service) backendProblems() []problem.Problem {
 		state := s.pool.State(b)
 		v.addBackend(b, state, unresolved[state.Name].why)
 		v.addFlaky(b, state)
+		v.addAwaited(b, state)
 		v.servesAtTimes = v.servesAtTimes || hasJustServed && state.Eligible
 	}
 	for _, b := range v.cfg.Backends {
@@ -37,7 +38,7 @@ func (s *service) backendProblems() []problem.Problem {
 			v.addUnresolved(b, lookup)
 		}
 	}
-	return slices.Concat(v.allFull(), v.problems(s.pool.OutSince()), v.flaky)
+	return slices.Concat(v.allFull(), v.problems(s.pool.OutSince()), v.flaky, v.awaited)
 }
 
 // survey collects what one look at the backends of a listener finds.
@@ -55,8 +56,8 @@ type survey struct {
 	isTrying bool
 	// absent are the backends that get no clients.
 	absent []absence
-	// flaky has a problem for each backend whose check fails now and then.
-	flaky []problem.Problem
+	// flaky has a problem for each backend whose check fails now and then, and awaited for each that keeps clients waiting.
+	flaky, awaited []problem.Problem
 }
 
 // absence is why a backend gets no clients.

@@ -155,7 +155,7 @@ func (l *loop) takeOver(f *listener, from *Connection) {
 		l.reset(c)
 	case from.InHeader:
 		c.state = readingHeader
-		l.await(c, &c.listener.opening)
+		l.await(c, &c.listener.heading)
 	case c.state == opening:
 		l.dial(c)
 	case f.pool.MustLeave(c.backend, cfg):

@@ -23,9 +23,6 @@ const moment = time.Second
 // unnoticedStandstill is for how long a daemon without heartbeats can stand still without noticing it. The manual states that.
 const unnoticedStandstill = 7 * time.Second
 
-// connectTimeout is for how long a listener tries a backend. The manual states that it misses a shorter cut.
-const connectTimeout = 3 * time.Second
-
 // Case is what is known of one service, listener or resolver during some time.
 type Case struct {
 	Subject string
@@ -96,8 +93,6 @@ const (
 	Frozen Excuse = "a host was cut off while no standby was allowed to take over"
 	// Unannounced is for the seconds after a takeover by a host that was cut off. Clients still send to the host before it.
 	Unannounced Excuse = "clients had missed the announcements of a host that was cut off"
-	// Connecting is for an outage of a listener that is over before its connection to the backend has timed out.
-	Connecting Excuse = "a listener was still connecting to its backend"
 	// BetweenPolls is for a replica that connects only for moments. It excuses no outage that the history lacks.
 	BetweenPolls Excuse = "a replica confirmed commits only between two polls"
 	// Doubt allows the history to say degraded, and still not up.
@@ -201,7 +196,7 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 		r.Right++
 		return
 	}
-	if excuse, found := c.excuseUntold(outage, untold); found {
+	if excuse, found := c.excuseUntold(untold); found {
 		r.Excused[excuse]++
 		return
 	}
@@ -214,7 +209,7 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 }
 
 // excuseUntold returns an excuse if blind spots cover what the history lacks of an outage.
-func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool) {
+func (c Case) excuseUntold(untold spans) (excuse Excuse, found bool) {
 	for _, b := range c.BlindSpots {
 		covered := spans{b.widened(c.tolerance())}
 		unknown := covered.within(c.Unknown...).total()
@@ -223,10 +218,6 @@ func (c Case) excuseUntold(outage Span, untold spans) (excuse Excuse, found bool
 			continue
 		case Doubt:
 			covered = covered.within(spans(c.Degraded).widened(c.tolerance())...)
-		case Connecting:
-			if outage.length() > connectTimeout {
-				continue
-			}
 		case Paused:
 			if b.length() > shortest && unknown < max(shortest, b.length()-moment) {
 				continue
@@ -275,7 +266,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if slices.Contains([]Excuse{Doubt, Unprobed, Unrecorded, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Unrecorded, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {

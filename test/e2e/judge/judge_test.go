@@ -65,8 +65,6 @@ func TestRule(t *testing.T) {
 		"up without a daemon":        {Case{BlindSpots: blind(NoDaemon, 20, 40)}, "denied outage"},
 		"degraded in doubt":          {Case{BlindSpots: blind(Doubt, 20, 40), Degraded: outage}, string(Doubt)},
 		"up in doubt":                {Case{BlindSpots: blind(Doubt, 20, 40)}, "denied outage"},
-		"still connecting":           {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Connecting, 20, 40)}, string(Connecting)},
-		"connecting for too long":    {Case{Clients: [][]Request{client(20, 24)}, BlindSpots: blind(Connecting, 20, 40)}, "denied outage"},
 		"served between polls":       {Case{Down: []Span{seconds(14, 40)}, BlindSpots: blind(BetweenPolls, 14, 19)}, ""},
 		"not served between polls":   {Case{BlindSpots: blind(BetweenPolls, 20, 40)}, "denied outage"},
 		"degraded is not down":       {Case{Degraded: outage}, "denied outage"},
