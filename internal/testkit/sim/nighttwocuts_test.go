@@ -170,6 +170,12 @@ func TestCrashesInTurnWithoutTheWitness(t *testing.T) {
 
 // All links are down, and reloads take the service from its active host and bring it back. That host notes no end of its cut.
 func TestServiceRemovedDuringCut(t *testing.T) {
+	t.Run("for seconds", func(t *testing.T) { removeServiceDuringCut(t, 300*time.Millisecond, 3*time.Second) })
+	t.Run("between two looks", func(t *testing.T) { removeServiceDuringCut(t, 300*time.Millisecond, 20*time.Millisecond) })
+	t.Run("late in the cut", func(t *testing.T) { removeServiceDuringCut(t, 8*time.Second, 3*time.Second) })
+}
+
+func removeServiceDuringCut(t *testing.T, after, absence time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, quartet, false, 1)
 		defer n.Stop()
@@ -184,9 +190,9 @@ func TestServiceRemovedDuringCut(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(300 * time.Millisecond)
+		time.Sleep(after)
 		reload(func(c *config.Config) { c.Aliases, c.HealthChecks, c.Duties = nil, nil, nil })
-		time.Sleep(3 * time.Second)
+		time.Sleep(absence)
 		reload(func(c *config.Config) { *c = file })
 		time.Sleep(21 * time.Second)
 		for _, cable := range cables {
