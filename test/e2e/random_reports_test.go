@@ -189,9 +189,8 @@ func (m *mishap) blindSpots(subject availability.Subject) (all []judge.BlindSpot
 	isAtOtherEnd := m.reach == reachesBothHosts && subject.Host == netip.MustParseAddr(m.other.addr)
 	hasLostOneBackend := subject.Name == "to-www" && m.network // a client can get that one several times
 	add(m.besideClient != nil || m.network && !m.doubtful && isOnHost || isAtOtherEnd || hasLostOneBackend, judge.CutOff)
-	// A listener does not know how long its clients wait for a backend.
 	isBackendSilent := m.network || m.powerless && subject.Name == "to-www"
-	add(isBackendSilent && subject.Kind == availability.Listener, judge.Doubt)
+	add(isBackendSilent && subject.Kind == availability.Listener, judge.Connecting)
 
 	addAt := func(applies bool, from time.Time, length time.Duration, excuse judge.Excuse) {
 		if applies {

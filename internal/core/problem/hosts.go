@@ -19,7 +19,7 @@ const (
 )
 
 // ofMissingHost follows from a host that is not there.
-var ofMissingHost = append([]Code{Severed.Code, BackendOut.Code, BackendAwaited.Code, Unfollowing.Code, OnlyCopy.Code, CatchingUp.Code}, ofPaths...)
+var ofMissingHost = append([]Code{Severed.Code, BackendOut.Code, Unfollowing.Code, OnlyCopy.Code, CatchingUp.Code}, ofPaths...)
 
 // Hosts whose daemon runs, and takes no part in the cluster.
 var (

@@ -295,10 +295,10 @@ var (
 		Remedy: "Wait for two checks: if they pass, the backend is healthy again." + seeProxies,
 	})
 	BackendAwaited = Define[Backend](Row{
-		Code: "backend-awaited", Kind: KindListener, Severity: Warning, Clients: SomeClients, Spread: Shared,
-		Title: "the backend {backend} keeps clients of the listener {listener} on {host} waiting", Reason: "their connections to it get no answer for over a second",
-		Remedy: "See whether its machine runs, whether it is too busy to accept them, and whether packets get lost on the way. " +
-			"After connect-timeout, they get another backend if there is one." + seeProxies,
+		Code: "backend-awaited", Kind: KindListener, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
+		Title: "the listener {listener} on {host} waits for its backend {backend}", Reason: "a connection for a client has had no answer for over a second",
+		Remedy: "See whether its machine runs, whether it is too busy to accept connections, and whether packets get lost on the way. " +
+			"After connect-timeout, a client gets another backend if there is one." + seeProxies,
 	})
 	BackendFlaky = Define[Backend](Row{
 		Code: "backend-flaky", Kind: KindListener, Severity: Warning, Spread: Shared, MayHarm: true, EndsLate: true,

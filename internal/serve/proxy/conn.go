@@ -142,7 +142,7 @@ func (l *loop) refused(c *conn, b *Backend, began int64, why error) {
 func (l *loop) dropBackend(c *conn, why error) {
 	c.backendSocket.Close()
 	l.refused(c, c.backend, c.since, why)
-	l.leave(c)
+	l.leave(c) // while it has its backend
 	c.backend.Active.Add(-1)
 	c.backend, c.backendSocket = nil, netio.None
 	// This turn may still have events of that socket.

@@ -15,13 +15,13 @@ const overdueAfter = 1250 * time.Millisecond
 // overdue counts the overdue connections to a backend.
 type overdue struct {
 	count int
-	// When the first one began since the backend has last answered, and when the youngest one began.
+	// first is when the connection began that has started the present wait. youngest is when the latest one began.
 	first, youngest time.Time
 }
 
-// awaitedSince returns since when clients wait for b. It is zero if none does, or if a later attempt has ended.
+// awaitedSince returns since when clients wait for b. It is zero if none does, or if the youngest overdue attempt or a later one has ended.
 func (b *Backend) awaitedSince() time.Time {
-	if b.overdue.count == 0 || b.overdue.youngest.Before(b.latest) {
+	if b.overdue.count == 0 || !b.overdue.youngest.After(b.latest) {
 		return time.Time{}
 	}
 	return b.overdue.first

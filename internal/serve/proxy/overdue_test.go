@@ -12,9 +12,9 @@ import (
 	"murakumo/internal/testkit/problemtest"
 )
 
-const awaited = "backend-awaited keeps clients of the listener web on HOST waiting"
+const awaited = "backend-awaited the listener web on HOST waits for its backend"
 
-// TestClientWaitsForBackend: that is a problem long before connect-timeout, and ends when the client gives up.
+// TestClientWaitsForBackend: that is a problem long before connect-timeout, and ends when the client resets its connection.
 func TestClientWaitsForBackend(t *testing.T) {
 	needs.Long(t)
 	t.Parallel()
@@ -55,6 +55,8 @@ func TestEndOfWaiting(t *testing.T) {
 		s.populate()
 		s.pool.Update(endpoints(1))
 		b := s.pool.Backends()[0]
+		s.connected(b, time.Now())
+		time.Sleep(time.Second)
 		clientWaits := func() (began time.Time) {
 			began = time.Now()
 			time.Sleep(overdueAfter)
@@ -68,11 +70,13 @@ func TestEndOfWaiting(t *testing.T) {
 			}
 		}
 		first := clientWaits()
-		clientWaits()
+		second := clientWaits()
 		wantSince(first)
 
-		s.connected(b, time.Now())
+		<-s.pool.arranged
+		s.connected(b, second)
 		problemtest.Want(t, s.problems)
+		<-s.pool.arranged // otherwise the next wait would seem to be this one, and get no look
 
 		third := clientWaits()
 		wantSince(third)

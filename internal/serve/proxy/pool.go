@@ -322,7 +322,7 @@ func (p *Pool) Succeeded(b *Backend, began time.Time) (changed bool) {
 	b.ejected, b.tries, b.failure = false, 0, nil
 	wasReadmitted := !b.readmittedAt.IsZero()
 	b.readmittedAt = time.Time{}
-	if first := !b.checked && !b.proven; changed || first || wasReadmitted {
+	if first := !b.checked && !b.proven; changed || first || wasReadmitted || b.overdue.count > 0 {
 		b.proven = b.proven || first
 		p.arrange()
 	}

@@ -23,6 +23,9 @@ const moment = time.Second
 // unnoticedStandstill is for how long a daemon without heartbeats can stand still without noticing it. The manual states that.
 const unnoticedStandstill = 7 * time.Second
 
+// connectTimeout is for how long a listener waits for a backend.
+const connectTimeout = 3 * time.Second
+
 // Case is what is known of one service, listener or resolver during some time.
 type Case struct {
 	Subject string
@@ -93,6 +96,8 @@ const (
 	Frozen Excuse = "a host was cut off while no standby was allowed to take over"
 	// Unannounced is for the seconds after a takeover by a host that was cut off. Clients still send to the host before it.
 	Unannounced Excuse = "clients had missed the announcements of a host that was cut off"
+	// Connecting allows the history to say degraded until a connection to the backend has timed out, and still not up.
+	Connecting Excuse = "told as degraded, while a listener was still connecting to its backend"
 	// BetweenPolls is for a replica that connects only for moments. It excuses no outage that the history lacks.
 	BetweenPolls Excuse = "a replica confirmed commits only between two polls"
 	// Doubt allows the history to say degraded, and still not up.
@@ -210,6 +215,7 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 
 // excuseUntold returns an excuse if blind spots cover what the history lacks of an outage.
 func (c Case) excuseUntold(untold spans) (excuse Excuse, found bool) {
+	degraded := spans(c.Degraded).widened(c.tolerance())
 	for _, b := range c.BlindSpots {
 		covered := spans{b.widened(c.tolerance())}
 		unknown := covered.within(c.Unknown...).total()
@@ -217,7 +223,12 @@ func (c Case) excuseUntold(untold spans) (excuse Excuse, found bool) {
 		case BetweenPolls:
 			continue
 		case Doubt:
-			covered = covered.within(spans(c.Degraded).widened(c.tolerance())...)
+			covered = covered.within(degraded...)
+		case Connecting:
+			if untold.within(covered...).total() > connectTimeout {
+				continue
+			}
+			covered = covered.within(degraded...)
 		case Paused:
 			if b.length() > shortest && unknown < max(shortest, b.length()-moment) {
 				continue
@@ -266,7 +277,7 @@ func (c Case) judgeTold(told Span, r *Ruling) {
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
-		if slices.Contains([]Excuse{Doubt, Unprobed, Unrecorded, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced}, b.Excuse) { // they excuse only what is told late
+		if slices.Contains([]Excuse{Doubt, Unprobed, Unrecorded, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
 		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
