@@ -30,8 +30,12 @@ func (r Reason) isOfDaemon() bool { return r.Code == Crashed || r.Code == Stalle
 // on a silence or on earlier tests, and not on a failure that a host has seen.
 func (s *story) mayBeShorter(o *outage) bool {
 	isPresumed := func(r Reason) bool {
+		// A part that ends with the last successful test leaves the rest of its host's service to count.
+		coversService := func(part *lapse) bool {
+			return part.from.Equal(r.Time) && (part.to.Equal(o.to) || !s.keepsDuty(r.Node, part.to))
+		}
 		switch {
-		case slices.ContainsFunc(o.unseen, func(part *lapse) bool { return part.from.Equal(r.Time) }): // that part does not count
+		case slices.ContainsFunc(o.unseen, coversService): // that part does not count
 			return false
 		case r.isOfDaemon(), r.Code == Unheard: // its host keeps the virtual IP until its lease ends, and no host asks for it meanwhile
 			return s.service.IsExclusive()
@@ -42,6 +46,11 @@ func (s *story) mayBeShorter(o *outage) bool {
 		return t != o.next && t.active != nil && o.has(t.active.Time) && t.end.Code == Crashed
 	}
 	return o.atMost || slices.ContainsFunc(o.reasons, isPresumed) || slices.ContainsFunc(s.tenures, diedAfterTakeover) || s.unrecordedHosts(o) != nil
+}
+
+// keepsDuty reports whether a host still had the duty just after a time.
+func (s *story) keepsDuty(host netip.Addr, at time.Time) bool {
+	return slices.ContainsFunc(s.tenures, func(t *tenure) bool { return t.node == host && t.has(at) && t.to.After(at) })
 }
 
 // isUnwatchedBeside reports whether a host with a journal had the service just before or after an outage, and nobody saw what its clients got.
