@@ -283,7 +283,8 @@ func (n *night) judgeIncident(in why.Incident, past why.History, asked *sim.Host
 	if in.Begin.After(n.begin) && lacks(in.Begin.Add(-inexact), in.Begin) {
 		n.wrong("%s, and it began earlier", in.Title)
 	}
-	if past.Until.Sub(end) > faultShows+journalsTake && lacks(end, end.Add(inexact)) && n.failedAlways(end.Add(-min(inexact, end.Sub(in.Begin)/2)), end) { // else it is the next one
+	isEndKnown := past.Until.Sub(end) > faultShows+journalsTake && !n.isInUntoldSplit(end, past)
+	if isEndKnown && lacks(end, end.Add(inexact)) && n.failedAlways(end.Add(-min(inexact, end.Sub(in.Begin)/2)), end) { // else it is the next one
 		n.wrong("%s, and it ended later", in.Title)
 	}
 }
