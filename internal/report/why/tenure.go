@@ -126,7 +126,6 @@ func (r *replay) begin(e *Event) {
 	t := &tenure{span: span{to: forever}, node: r.node, found: e == nil}
 	if e != nil {
 		r.close(e.Time, Reason{Code: Unknown, Node: r.node})
-		finish(&r.down, e.Time) // no host takes over without its link, and a duty that was removed has noted no end
 		t.from, t.number, t.took = forever, e.Entry.Transition, e
 	}
 	t.lapses = selected([]*lapse{r.sick, r.down}, func(l *lapse) bool { return l != nil })
@@ -350,13 +349,30 @@ func (r *replay) noteHealth(e *Event) {
 		r.judged = true
 	case journal.Unreachable:
 		r.down = r.lapse(e.began(), Reason{Code: LinkDown, Node: r.node, Detail: e.Entry.Error})
+		r.down.to = r.removedAfter(e.Time)
 	case journal.Diverted:
 		r.diverted = r.lapse(e.Time, Reason{Code: Diverted, Node: r.node, Detail: e.Entry.Error})
+		r.diverted.to = r.removedAfter(e.Time)
 	case journal.Delivered, journal.Started:
 		finish(&r.diverted, e.Time)
 	case journal.Reachable:
 		finish(&r.down, e.Time)
+	case journal.Inactive:
+		if isOneOf(e.Entry.Cause, cause.Removed) { // removedAfter misses an alias that is back before the next look
+			finish(&r.down, e.Time)
+			finish(&r.diverted, e.Time)
+		}
 	}
+}
+
+// removedAfter returns when the host has next given up the alias, or forever. It records no end of what its duty had noted until then.
+func (r *replay) removedAfter(at time.Time) time.Time {
+	for _, l := range r.withdrawn {
+		if l.from.After(at) {
+			return l.from
+		}
+	}
+	return forever
 }
 
 // addedAgainAfter returns when the host has got the alias back that it gave up after a time, or forever. Its check is a new one then.

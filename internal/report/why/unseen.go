@@ -30,12 +30,12 @@ func (r Reason) isOfDaemon() bool { return r.Code == Crashed || r.Code == Stalle
 // on a silence or on earlier tests, and not on a failure that a host has seen.
 func (s *story) mayBeShorter(o *outage) bool {
 	isPresumed := func(r Reason) bool {
-		// A part that ends with the last successful test leaves the rest of its host's service to count.
-		coversService := func(part *lapse) bool {
+		// If the host kept the duty after a part, it may have served in the time that counts.
+		lastsToRelease := func(part *lapse) bool {
 			return part.from.Equal(r.Time) && (part.to.Equal(o.to) || !s.keepsDuty(r.Node, part.to))
 		}
 		switch {
-		case slices.ContainsFunc(o.unseen, coversService): // that part does not count
+		case slices.ContainsFunc(o.unseen, lastsToRelease): // that part does not count
 			return false
 		case r.isOfDaemon(), r.Code == Unheard: // its host keeps the virtual IP until its lease ends, and no host asks for it meanwhile
 			return s.service.IsExclusive()
