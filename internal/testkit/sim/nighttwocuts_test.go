@@ -170,14 +170,14 @@ func TestCrashesInTurnWithoutTheWitness(t *testing.T) {
 
 // All links are down, and reloads take the service from its active host and bring it back. That host notes no end of its cut.
 func TestServiceRemovedDuringCut(t *testing.T) {
-	t.Run("for seconds", func(t *testing.T) { removeServiceDuringCut(t, 300*time.Millisecond, 3*time.Second) })
-	t.Run("between two looks", func(t *testing.T) { removeServiceDuringCut(t, 300*time.Millisecond, 20*time.Millisecond) })
-	t.Run("late in the cut", func(t *testing.T) { removeServiceDuringCut(t, 8*time.Second, 3*time.Second) })
+	t.Run("for seconds", func(t *testing.T) { removeServiceDuringCut(t, plainSetup, 300*time.Millisecond, 3*time.Second) })
+	t.Run("between two looks", func(t *testing.T) { removeServiceDuringCut(t, plainSetup, 300*time.Millisecond, 20*time.Millisecond) })
+	t.Run("after the end of its lease", func(t *testing.T) { removeServiceDuringCut(t, exclusiveSetup, 8*time.Second, 3*time.Second) })
 }
 
-func removeServiceDuringCut(t *testing.T, after, absence time.Duration) {
+func removeServiceDuringCut(t *testing.T, setup nightSetup, after, absence time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, quartet, false, 1)
+		n := newNight(t, setup, quartet, false, 1)
 		defer n.Stop()
 		var cables []*nightFault
 		for _, h := range n.Hosts {
