@@ -24,10 +24,12 @@ import (
 const (
 	// factsTimeout is how long somebody who looks at the cluster waits for the facts of other hosts.
 	factsTimeout = 500 * time.Millisecond
-	// factsKept is how long nobody asks again, and factsCount how long they count if that fails.
-	factsKept, factsCount = time.Second, 15 * time.Second
-	// factsCountAlone is factsCount if no heartbeat shows that the host lives. [Commands.AskLateHosts] asks a slow one more often.
-	factsCountAlone = callTimeout + time.Second
+	// factsKept is how long nobody asks again.
+	factsKept = time.Second
+	// factsCount is how long facts count if a host misses a request. [Commands.AskLateHosts] asks a slow one more often.
+	factsCount = callTimeout + time.Second
+	// factsCountUnasked is how long they count while other hosts have their turns.
+	factsCountUnasked = 15 * time.Second
 	// A living host counts as silent when silentRequests in a row have had no reply for silentAfter:
 	// a few can get lost. If its heartbeats arrive meanwhile, only its problems are unknown.
 	silentAfter, silentRequests = 5 * time.Second, 3
@@ -78,13 +80,9 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Untold = &problem.EarlierRelease
 		case !asked && len(members) > atOnce: // they take turns, so it can be any of them
 			h.Untold = &problem.NotAsked
-		case a.received.IsZero(), !a.startSeen.IsZero(), a.asked.Sub(a.received) > factsCount:
+		case a.received.IsZero(), !a.startSeen.IsZero():
 			h.Untold = &problem.NoReport
-		case a.asked.Sub(a.received) > factsCountAlone && (life.Far || life.Last.IsZero()) && !isHeardByAny(others, h.Address):
-			h.Untold = &problem.NoReport
-		case a.wasOutdated():
-			h.Untold = &problem.NoReport
-		case a.isSilent() && h.IsAlive(): // only its heartbeats come in time
+		case a.asked.Sub(a.received) > factsCount: // its heartbeats say nothing of what has happened there since
 			h.Untold = &problem.NoReport
 		case a.missed > 0 && c.isDeaf(h.Address): // its facts are from before the fault
 			h.Untold = &problem.NoReport
@@ -122,16 +120,6 @@ func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts 
 		}
 	}
 	return contacts
-}
-
-// isHeardByAny reports whether a host that has just replied gets the heartbeats of another one.
-func isHeardByAny(others map[catalog.Owner]hostFacts, host catalog.Owner) bool {
-	for _, other := range others {
-		if other.missed == 0 && other.facts.Hearing[host] {
-			return true
-		}
-	}
-	return false
 }
 
 // isDeaf reports whether the heartbeats of a node arrive, and those of this one do not arrive there. After a while, the table calls it dead.
@@ -177,11 +165,6 @@ type hostFacts struct {
 
 func (a hostFacts) isSilent() bool {
 	return a.missed >= silentRequests && a.asked.Sub(a.missedSince) >= silentAfter && a.asked.Sub(a.received) >= silentAfter
-}
-
-// wasOutdated reports whether the facts were old already when the host stopped replying. All that has happened in between is not known.
-func (a hostFacts) wasOutdated() bool {
-	return a.missed > 0 && a.missedSince.Sub(a.received) > factsCountAlone
 }
 
 // factsOf returns the facts in a report that a host has just sent.
@@ -284,7 +267,7 @@ func (x *factsCache) askAll(ctx context.Context, c *Commands) {
 		next[h.Address] = a
 	})
 	for _, h := range unasked {
-		if before := x.last[h.Address]; time.Since(before.received) < factsCount {
+		if before := x.last[h.Address]; time.Since(before.received) < factsCountUnasked {
 			next[h.Address] = before
 		}
 	}

@@ -204,3 +204,24 @@ func TestStatusAfterStandstill(t *testing.T) {
 		return c.Hosts[2]
 	})
 }
+
+// TestStatusBesideFlappingLink: the heartbeats of a host arrive between the looks, and none of its replies does.
+func TestStatusBesideFlappingLink(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		flapping, asked := c.Hosts[1], c.Hosts[2]
+		level := asked.Core().Assess(t.Context()).Verdict().Level
+		if level != doctor.LevelOK {
+			t.Fatalf("before the fault: %s", level)
+		}
+		for range 2 {
+			time.Sleep(2 * time.Second)
+			heal := c.Net.Cut(sim.Deaf(flapping.Addr))
+			level = asked.Core().Assess(t.Context()).Verdict().Level
+			heal()
+		}
+		if level != doctor.LevelUnknown {
+			t.Errorf("with a report that is over 4 s old: %s", level)
+		}
+		return c.Hosts[0]
+	})
+}
