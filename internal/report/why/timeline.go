@@ -70,6 +70,7 @@ type run struct {
 	firstServices time.Time
 	hasStates     bool      // it has recorded states, as earlier releases did not
 	back          time.Time // when the next one started
+	takeovers     []*Event  // from silent hosts
 }
 
 // down returns from when to when a daemon that crashed may not have run.
@@ -166,6 +167,9 @@ func (t *timeline) read(n *Node) (events []*Event) {
 		}
 		if entry.Gap || entry.Cut && e.is(journal.State) { // an earlier release cuts states with the entries of its host
 			t.lacksStates[n.Address] = true
+		}
+		if e.is(journal.Taking) && entry.Cause.Is(cause.Silent) {
+			r.takeovers = append(r.takeovers, e)
 		}
 		switch {
 		case e.is(journal.Alive):
@@ -327,12 +331,25 @@ func (t *timeline) allCrashed(own *run) (hosts []netip.Addr, sign time.Time) {
 		r := last(runs, func(r *run) bool {
 			return r.crashed && r.signed && r.to.Sub(own.to).Abs() <= journal.AliveEvery+time.Second && r.down().touches(own.down())
 		})
-		if r == nil || len(t.runs) < 2 || t.wasMetIn(host, r.down()) {
+		if r == nil || len(t.runs) < 2 || t.wasMetIn(host, r.down()) || t.wasOutlived(host, r) {
 			return nil, time.Time{}
 		}
 		hosts, sign = union(hosts, []netip.Addr{host}), latest(sign, r.to)
 	}
 	return hosts, sign
+}
+
+// wasOutlived reports whether another host has taken over from a daemon after its crash.
+func (t *timeline) wasOutlived(host netip.Addr, crashed *run) bool {
+	replacesIt := func(e *Event) bool { return e.Entry.Cause.Node == host }
+	for _, runs := range t.runs {
+		for _, r := range selected(runs, func(r *run) bool { return r.has(crashed.to) }) {
+			if slices.ContainsFunc(during(r.takeovers, crashed.down()), replacesIt) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // wasMetIn reports whether a host that seems to be down in a span was still running: a daemon that started in that span has met it.

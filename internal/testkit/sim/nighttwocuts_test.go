@@ -202,3 +202,23 @@ func removeServiceDuringCut(t *testing.T, setup nightSetup, after, absence time.
 		n.wantHistory("1 outage", "was down for", "the network link of eth0 is down", "!unknown")
 	})
 }
+
+// The host that has taken over loses its power, too, and the journal of the third one is missing.
+func TestSuccessorCrashesSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNight(t, plainSetup, trio, false, 1)
+		defer n.Stop()
+		n.awaitSignOfLife(0)
+		time.Sleep(time.Second)
+		first := n.inject(powerLoss, n.Hosts[0])
+		time.Sleep(6 * time.Second)
+		second := n.inject(powerLoss, n.Hosts[1])
+		time.Sleep(20 * time.Second)
+		n.repair(first)
+		n.repair(second)
+		time.Sleep(10 * time.Second)
+		n.inject(daemonStop, n.Hosts[2])
+		time.Sleep(15 * time.Second)
+		n.wantHistory("the daemon on server-01 hung or was killed", "!lost their power")
+	})
+}
