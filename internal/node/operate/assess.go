@@ -28,6 +28,8 @@ const (
 	factsKept = time.Second
 	// factsCount is how long facts count if a host misses a request. [Commands.AskLateHosts] asks a slow one more often.
 	factsCount = callTimeout + time.Second
+	// factsCountLate is factsCount for those replies. A slow link also loses some, so they outlast one more request.
+	factsCountLate = factsCount + callTimeout
 	// factsCountUnasked is how long they count while other hosts have their turns.
 	factsCountUnasked = 15 * time.Second
 	// A living host counts as silent when silentRequests in a row have had no reply for silentAfter:
@@ -82,7 +84,7 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Untold = &problem.NotAsked
 		case a.received.IsZero(), !a.startSeen.IsZero():
 			h.Untold = &problem.NoReport
-		case a.asked.Sub(a.received) > factsCount: // its heartbeats say nothing of what has happened there since
+		case a.isOutdated(a.asked): // its heartbeats say nothing of what has happened there since
 			h.Untold = &problem.NoReport
 		case a.missed > 0 && c.isDeaf(h.Address): // its facts are from before the fault
 			h.Untold = &problem.NoReport
@@ -159,12 +161,25 @@ type hostFacts struct {
 	missed      int
 	missedSince time.Time
 	earlier     bool // its release lacks the request
+	isLate      bool // the facts have come through [Commands.AskLateHosts]
 	// startSeen is when this host saw it begin to serve, as long as the facts are from before that; else zero.
 	startSeen time.Time
 }
 
 func (a hostFacts) isSilent() bool {
 	return a.missed >= silentRequests && a.asked.Sub(a.missedSince) >= silentAfter && a.asked.Sub(a.received) >= silentAfter
+}
+
+// isOutdated reports whether the facts no longer count at a time.
+func (a hostFacts) isOutdated(at time.Time) bool {
+	limit := factsCount
+	switch {
+	case a.missed == 0:
+		limit = factsCountUnasked
+	case a.isLate:
+		limit = factsCountLate
+	}
+	return at.Sub(a.received) > limit
 }
 
 // factsOf returns the facts in a report that a host has just sent.
@@ -267,7 +282,7 @@ func (x *factsCache) askAll(ctx context.Context, c *Commands) {
 		next[h.Address] = a
 	})
 	for _, h := range unasked {
-		if before := x.last[h.Address]; time.Since(before.received) < factsCountUnasked {
+		if before := x.last[h.Address]; !before.isOutdated(time.Now()) {
 			next[h.Address] = before
 		}
 	}
@@ -282,13 +297,13 @@ func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before host
 	if err == nil {
 		return c.factsOf(ctx, host, &doctor.Report{Facts: facts})
 	}
-	next := hostFacts{facts: before.facts, received: before.received, asked: asked, missed: 1, missedSince: asked, startSeen: before.startSeen}
+	next := hostFacts{facts: before.facts, received: before.received, isLate: before.isLate, asked: asked, missed: 1, missedSince: asked, startSeen: before.startSeen}
 	if before.missed > 0 && asked.Sub(before.asked) <= forgottenAfter {
 		next.missed = before.missed + 1
 		next.missedSince = before.missedSince
 	}
 	if late := c.late.noteMiss(host); late.asked.After(next.received) && late.asked.After(next.startSeen) {
-		next.facts, next.received = late.facts, late.received
+		next.facts, next.received, next.isLate = late.facts, late.received, true
 		next.startSeen = time.Time{}
 	}
 	c.Missed.Set()

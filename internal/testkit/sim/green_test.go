@@ -213,14 +213,13 @@ func TestStatusBesideFlappingLink(t *testing.T) {
 		if level != doctor.LevelOK {
 			t.Fatalf("before the fault: %s", level)
 		}
-		for range 2 {
+		for i, want := range []doctor.Level{doctor.LevelOK, doctor.LevelUnknown} {
 			time.Sleep(2 * time.Second)
 			heal := c.Net.Cut(sim.Deaf(flapping.Addr))
-			level = asked.Core().Assess(t.Context()).Verdict().Level
+			if level = asked.Core().Assess(t.Context()).Verdict().Level; level != want {
+				t.Errorf("after %d missed requests: got %s, want %s", i+1, level, want)
+			}
 			heal()
-		}
-		if level != doctor.LevelUnknown {
-			t.Errorf("with a report that is over 4 s old: %s", level)
 		}
 		return c.Hosts[0]
 	})
