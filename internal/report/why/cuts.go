@@ -50,7 +50,8 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	ofRival := s.silencesAround(rival, at)
 	return selected(ofHost, func(m *miss) bool {
 		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by }) || s.replacedDuring(m, rival)
-		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth
+		heardNobody := s.wentDeaf(m.by, m.from) // gossip can find the rival dead much later
+		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth && !heardNobody
 	})
 }
 
