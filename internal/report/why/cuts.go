@@ -50,9 +50,19 @@ func (s *story) missedByThird(host, rival netip.Addr, at time.Time) []*miss {
 	ofRival := s.silencesAround(rival, at)
 	return selected(ofHost, func(m *miss) bool {
 		missesBoth := slices.ContainsFunc(ofRival, func(o *miss) bool { return o.by == m.by }) || s.replacedDuring(m, rival)
-		heardNobody := s.wentDeaf(m.by, m.from) // gossip can find the rival dead much later
+		heardNobody := s.wentDeaf(m.by, m.from) && !s.heardAnyAgain(m.by, span{m.from, at}) // gossip can find the rival dead much later
 		return m.by != rival && (!m.isShort || s.involves(m.by)) && !missesBoth && !heardNobody
 	})
+}
+
+// heardAnyAgain reports whether a silence has ended for a host in a span.
+func (t *timeline) heardAnyAgain(host netip.Addr, when span) bool {
+	for other := range t.nodes {
+		if slices.ContainsFunc(t.paths[path{host, other}], func(m *miss) bool { return when.has(m.to) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // replacedDuring reports whether the witness of a miss lost the silent host at the same time, and took over from it.
