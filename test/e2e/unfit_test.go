@@ -73,6 +73,7 @@ func TestOutageWithoutBackend(t *testing.T) {
 	if answer := ask(t.Context(), l.bridge, net.JoinHostPort(vip, "9000")); answer != "" {
 		t.Fatalf("during that outage, a client gets %q", answer)
 	}
+	three.says(t, "web is down", "why", "web", "--since", "1h") // the journal gets a state with the next look, a moment after status
 	three.mrkmctl(t, "move", "web", "server-03")
 	l.awaitListener(t, "the move")
 	three.says(t, "web was down for … Cause: … the listener front on server-01 … no backend", "why", "web", "--since", "1h")
