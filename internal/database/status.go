@@ -88,9 +88,10 @@ type Status struct {
 	// StoppedAtTarget reports that the only sign of Restored is a recovery that stopped at a target.
 	// A replica with such a setting does that, too. Only the words of reports depend on it.
 	StoppedAtTarget bool
-	// Filtered reports that a replica's settings have dropped rows of transactions that it received.
-	// Its host has to ask the primary for a sync group without it.
-	Filtered bool
+	// Differs is a finding: the proof that these data have other rows than their position stands for.
+	// A driver need only report it once. The rules keep it until the data are replaced or promoted,
+	// and keep the host from takeovers, sync groups and readers. So a suspicion or a lag is no finding.
+	Differs problem.Faults
 	// LostTransactions reports that a replica has lost transactions that its watermark may not cover,
 	// such as those that it had not applied yet.
 	LostTransactions bool
@@ -206,6 +207,7 @@ func (s Status) PositionReport() PositionReport {
 		ConnInfo:         s.ConnInfo,
 		NeverJoined:      s.NeverJoined,
 		LostTransactions: s.LostTransactions,
+		Differs:          s.Differs,
 		UnprovenAcks:     s.UnprovenAcks,
 		Unproven:         s.Empty || s.RepairIncomplete || s.Restored,
 	}
@@ -218,8 +220,9 @@ type PositionReport struct {
 	SystemID string `json:"System"`
 	RunID    string `json:"-"`
 	ConnInfo string `json:"Connect"`
-	// NeverJoined and LostTransactions stay on this host. Other hosts only see Unproven.
-	NeverJoined, LostTransactions bool `json:"-"`
+	// These three fields stay on this host. Other hosts only see Unproven.
+	NeverJoined, LostTransactions bool           `json:"-"`
+	Differs                       problem.Faults `json:"-"`
 	// Unproven reports that the data do not count. They have a History then only if they are usable.
 	Unproven bool `json:"Empty"`
 	// UnprovenAcks is sent only if nothing else makes the data Unproven. Earlier releases ignore it.
@@ -268,7 +271,7 @@ type Source struct {
 	Replaces OldData `json:"-"`
 	// IsRebuild reports, in that argument, that an operator has ordered the copy. The local data may be wrong, whatever their position.
 	IsRebuild bool `json:"-"`
-	// ReusesGTIDs reports that this primary has gone back behind the local data, so equal GTIDs prove nothing.
+	// ReusesGTIDs reports that this primary has other rows under the GTIDs of the local data.
 	// It is for [Server.Repair], and no other host can send it.
 	ReusesGTIDs bool `json:"-"`
 }

@@ -23,6 +23,7 @@ func (c *Cluster) Promote(host int, timeline uint64, g database.SyncGroup) error
 	for ; s.Errant > 0; s.Errant-- { // they are a part of the database now
 		c.Write(host)
 	}
+	s.ChangedRows = false
 	s.holdsWrites = s.wasDeadlocked
 	s.wasDeadlocked = false
 	s.Primary = true

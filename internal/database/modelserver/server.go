@@ -49,9 +49,14 @@ type Disk struct {
 	// Deleted is how many entries at the start of Log the server can no longer send.
 	Deleted int
 	// These mean what they mean in [database.Status]. Only a running server reports NeverJoined.
-	Empty, RepairIncomplete, Restored, NeverJoined, Filtered, UnprovenAcks bool
+	Empty, RepairIncomplete, Restored, NeverJoined, UnprovenAcks bool
+	// Filtered reports that the server drops the rows that it receives.
+	Filtered bool
 	// Errant counts the transactions that somebody has written on this replica.
 	Errant int
+	// ChangedRows reports that these transactions have changed rows. A poll shows that only while
+	// the server has a source to compare with.
+	ChangedRows bool
 	// replacement is the number of the copy or repair that has made these data, or 0.
 	replacement uint16
 	// Source is the host that the server streams from, or Nobody. SourceTimeline is the promotion
@@ -96,6 +101,9 @@ func (c *Commits) forgetReplicas() {
 	clear(c.acked[:])
 	c.DelayedGroups = nil
 }
+
+// Differs reports whether the rows are others than the log stands for.
+func (d *Disk) Differs() bool { return d.Filtered || d.ChangedRows }
 
 // hasData reports whether the disk has a whole copy of some data.
 func (d *Disk) hasData() bool { return !d.Empty && !d.RepairIncomplete }

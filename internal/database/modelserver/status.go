@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -27,7 +28,7 @@ func (c *Cluster) Poll(host int) database.Status {
 		RepairIncomplete: s.RepairIncomplete,
 		Restored:         s.Restored && !c.Product.HidesRestore,
 		NeverJoined:      s.Up && s.NeverJoined,
-		Filtered:         s.Filtered,
+		Differs:          s.finding(),
 		UnprovenAcks:     s.UnprovenAcks,
 	}
 	if !s.Empty {
@@ -63,8 +64,20 @@ func (c *Cluster) Report(host int) database.PositionReport {
 		SystemID:     SystemID,
 		RunID:        strconv.Itoa(s.Run),
 		NeverJoined:  s.NeverJoined,
+		Differs:      s.finding(),
 		UnprovenAcks: s.UnprovenAcks,
 	}
+}
+
+// finding returns what a driver can prove now against the rows of a server.
+func (s *Server) finding() problem.Faults {
+	switch {
+	case s.Filtered:
+		return problem.Faults{{Code: "model-filter", Reason: "its settings leave out rows"}}
+	case s.ChangedRows && s.Up && s.Source != Nobody:
+		return problem.Faults{{Code: "model-writes", Reason: "somebody has changed rows on this replica"}}
+	}
+	return nil
 }
 
 // visibleOffset returns how much of its log a server shows.

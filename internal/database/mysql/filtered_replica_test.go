@@ -23,7 +23,7 @@ func TestFilteredReplica(t *testing.T) {
 		t.Helper()
 		if err := needs.Poll(func() error {
 			p := c.Hosts[primary].Runner.State()
-			if s := three.Runner.State(); !s.Server.Streaming || s.Server.Source != c.Hosts[primary].Addr || !s.Server.Filtered {
+			if s := three.Runner.State(); !s.Server.Streaming || s.Server.Source != c.Hosts[primary].Addr || !s.ConfirmsNothing() {
 				return fmt.Errorf("the filtered replica does not follow, or seems to have all rows: %v, %q, %+v", s, s.Wait.Why, s.Server)
 			}
 			if primary == 0 && (len(p.Lease.Topology.SyncGroups) != 1 || len(p.AsPrimary.SyncGroup.Hosts) != 2 || c.Hosts[1].Runner.State().Data.Watermark.SystemID == "") {
@@ -42,7 +42,7 @@ func TestFilteredReplica(t *testing.T) {
 	kill(t, one.Server.(testServer))
 	c.Cut(0)
 
-	if err := c.Try(2); err == nil || !strings.Contains(err.Error(), "leave out rows") {
+	if err := c.Try(2); err == nil || !strings.Contains(err.Error(), "it lacks rows because of") {
 		t.Fatalf("the replica without the rows is not refused: %v", err)
 	}
 	c.Take(1)

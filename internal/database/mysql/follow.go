@@ -78,7 +78,7 @@ func (s *Server) StartAcknowledging(ctx context.Context, from database.Source) e
 		return err
 	}
 	followsPromotion := now.Source == from.Host && now.SourceTimeline == from.Timeline
-	if !now.NeedsAdmission || !followsPromotion || now.Filtered {
+	if !now.NeedsAdmission || !followsPromotion || now.Differs.Any() {
 		return errors.New("the server does not wait for its admission by this primary")
 	}
 	if !now.CanAcknowledge {

@@ -77,7 +77,7 @@ func (p *poller) statusOfFiles() database.Status {
 		SystemID:  p.identity.systemID(),
 		Restored:  p.identity.isRestored(),
 		SyncGroup: database.SyncGroup{Acks: -1},
-		Filtered:  p.filters.missingRows().Any(),
+		Differs:   p.filters.missingRows(),
 	}
 	if err := p.binlog.verifyPairing(); isOlderCopy(err) { // Halt returns other errors
 		st.RepairIncomplete = true
@@ -131,7 +131,7 @@ func isStarting(ctx context.Context, err error) bool {
 // addReadiness sets why a replica could not take over. For a primary, it clears these reasons.
 func (p *poller) addReadiness(st *database.Status) {
 	if st.Writable {
-		st.Filtered = false
+		st.Differs = nil
 		st.RepairIncomplete = false
 		st.Unready = nil
 		p.proof.Reset()
@@ -139,9 +139,6 @@ func (p *poller) addReadiness(st *database.Status) {
 	}
 	checked := p.proof.Result(&p.tasks.group, p.readiness.check)
 	st.Unready = problem.FirstOf(st.Unready, checked, p.binlog.unlogged.fault())
-	if st.Filtered {
-		st.Unready = p.filters.missingRows()
-	}
 }
 
 // withLastPoll calls do with the connection and the result of the last poll. c can be nil. No poll

@@ -393,7 +393,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 	kill(t, last)
 	leftOut := func() error {
 		s, group := c.Hosts[2].Runner.State(), c.Hosts[0].Runner.State().Lease.Topology.SyncGroups
-		if s.Server.RunID == run || !s.Server.Streaming || !s.Server.Filtered || !lacksRows.In(s.Server.Unready) || !strings.Contains(s.Server.Unready.String(), "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
+		if s.Server.RunID == run || !s.Server.Streaming || !lacksRows.In(s.Differs()) || !strings.Contains(s.Differs().String(), "replicate_ignore_table = test.ticks ("+filter+")") || len(group) != 1 || len(group[0].Hosts) != 2 {
 			return fmt.Errorf("%v, %q, groups %v", s, s.Server.Unready.String(), group)
 		}
 		return nil

@@ -78,7 +78,7 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 		if err := sr.filters.detect(ctx, c); err != nil {
 			return err
 		}
-		st.Filtered = sr.filters.missingRows().Any()
+		st.Differs = sr.filters.missingRows()
 	}
 	r, unproven, err := sr.acks.observe(ctx, c)
 	st.UnprovenAcks = unproven

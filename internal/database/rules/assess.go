@@ -33,6 +33,11 @@ type Assessment struct {
 	Usable bool
 	// Backup reports that the data are foreign because they were restored. An operator can adopt them.
 	Backup bool
+	// Differs reports that the data are known to have other rows than the primary had at their position.
+	// Catching up does not end that (rule 29, differing data do not count).
+	Differs bool
+	// HasGoneBack reports that the data are older than they were, as after a restore of their files.
+	HasGoneBack bool
 	// OnlyAcksUnproven reports that the data would be intact without [database.Status.UnprovenAcks].
 	OnlyAcksUnproven bool
 }
@@ -45,6 +50,8 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	stale := func(why string) Assessment { return Assessment{Grade: Unproven, Why: why, Usable: true} }
 	foreign := func(why string) Assessment { return Assessment{Grade: Foreign, Why: why} }
 	backup := func(why string) Assessment { return Assessment{Grade: Foreign, Why: why, Backup: true} }
+	differing := func(why string) Assessment { return Assessment{Grade: Unproven, Why: why, Differs: true} }
+	finding := countingFaults(server, w)
 	switch {
 	case server.Empty, server.RepairIncomplete:
 		return unusable(server.NoCopy().Error())
@@ -66,8 +73,10 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 		return unusable(errSuperseded.Error())
 	case w.Lineage.excludes(server.History):
 		return backup("its data are from a promotion that no daemon has made, such as that of a restored backup")
-	case server.Filtered:
-		return unusable("its settings leave out rows")
+	case finding.Any():
+		return differing(finding.Reasons())
+	case w.ReusedGTIDs == reusedSinceLeftOut:
+		return differing("the primary has other rows under the same GTIDs: its log was reset, or an operator has promoted differing data")
 	case !w.Lineage.isZero() && !w.Lineage.has(server.History):
 		return unusable("its data are older than all promotions that the arbiter remembers")
 	case synchronous == 0:
@@ -84,7 +93,8 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	case server.Volatile && w.RunID != "" && server.RunID != w.RunID: // its position can be older than its data
 		return stale("its server has started again, and has only what it had saved")
 	case !server.Contains(w.Confirmed):
-		return stale("its data have gone back: they lack confirmed transactions that this host had")
+		const why = "its data have gone back: they lack confirmed transactions that this host had"
+		return Assessment{Grade: Unproven, Why: why, Usable: true, HasGoneBack: true}
 	case server.UnprovenAcks: // last, because all other reasons weigh more
 		const why = "it may have lost commits that it had acknowledged and not synced, as in a power failure"
 		return Assessment{Grade: Unproven, Why: why, Usable: true, OnlyAcksUnproven: true}
@@ -111,11 +121,7 @@ func (s *step) assess() Assessment {
 	server := s.Server
 	server.History = s.Data.History
 	server.NeverJoined = s.neverJoined() && (s.Lease.Token == 0 || s.neverJoinedFor(s.Lease.Topology))
-	a := Assess(server, s.Data.SystemID, s.Data.Watermark, s.cfg.Synchronous)
-	if a.Usable && s.Recovery.ReusedGTIDs == reusedSinceLeftOut {
-		return Assessment{Grade: Unproven, Why: "the primary has reset its log, and has given its GTIDs to other transactions"}
-	}
-	return a
+	return Assess(server, s.Data.SystemID, s.Data.Watermark, s.cfg.Synchronous)
 }
 
 // hasData reports whether this host has data with which it may halt, report and follow.

@@ -27,7 +27,10 @@ func TestAssess(t *testing.T) {
 		{"a snapshot", func(s *database.Status, _ *Watermark) { s.Offset = 89 }, Unproven},
 		{"its relay log was deleted", func(s *database.Status, _ *Watermark) { s.LostTransactions = true }, Unproven},
 		{"a new host", func(_ *database.Status, m *Watermark) { *m = Watermark{Lineage: m.Lineage} }, Unproven},
-		{"rows are left out", func(s *database.Status, _ *Watermark) { s.Filtered = true }, Unproven},
+		{"rows are left out", func(s *database.Status, _ *Watermark) { s.Differs = someFinding }, Unproven},
+		{"an earlier finding", func(_ *database.Status, m *Watermark) { m.Finding.Faults = someFinding }, Unproven},
+		{"a finding about the last primary", func(s *database.Status, m *Watermark) { s.Differs, m.IsReference = someFinding, true }, Intact},
+		{"a finding about a running primary", func(s *database.Status, _ *Watermark) { s.Differs, s.Writable = someFinding, true }, Intact},
 		{"very old data", func(s *database.Status, m *Watermark) { s.History, m.Confirmed = historyOf(2, 30), database.History{} }, Unproven},
 		{"a backup with the next number", func(s *database.Status, _ *Watermark) {
 			s.History = historyOf(4, 200, first, database.Position{Timeline: 3, Offset: 95})
@@ -111,7 +114,7 @@ func TestLoadingServer(t *testing.T) {
 // Without a promise, no group makes a takeover wait. Data that do not count still need an operator, who hears of that.
 func TestOnlyIncompleteDataAreLeft(t *testing.T) {
 	n := newNode(t)
-	n.step(Polled{database.Status{History: historyOf(3, 100), SystemID: "s", Up: true, Filtered: true}})
+	n.step(Polled{database.Status{History: historyOf(3, 100), SystemID: "s", Up: true, Differs: someFinding}})
 	n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6)})
 	n.expect("", n.done(TaskDone{Report: reportOf(3, 100)}))
 	n.now = n.now.Add(asyncReportWait)

@@ -33,8 +33,8 @@ type Situation struct {
 	// Silent are the hosts that have sent nothing for a moment. They may have lost power, although
 	// the table still has them as alive.
 	Silent []netip.Addr
-	// Asynchronous are the hosts for which commits never wait: they are configured so, or they lack
-	// rows (see [database.Status.Filtered]). If a host is still missing here, commits only wait for one host
+	// Asynchronous are the hosts for which commits never wait: they are configured so, or their rows
+	// differ (see [State.ConfirmsNothing]). If a host is still missing here, commits only wait for one host
 	// too many.
 	Asynchronous []netip.Addr
 	// Lagging are the replicas that need long to apply their log, see [State.LateBy].

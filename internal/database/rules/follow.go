@@ -46,7 +46,7 @@ func (s *step) checkReplication() {
 		s.haltReplication()
 	case !server.Up, server.RestartReason != "" && server.Streaming:
 		s.haltReplication()
-	case s.streamsFrom(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsPrimary():
+	case s.mayGoOnWith(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsPrimary():
 		s.Wait.Why = ""
 	default:
 		s.readTopology()
@@ -73,6 +73,11 @@ func (s *step) pointsAt(t Topology) bool {
 
 // streamsFrom reports whether the server receives data from the primary of a topology.
 func (s *step) streamsFrom(t Topology) bool { return s.Server.Streaming && s.pointsAt(t) }
+
+// mayGoOnWith is like streamsFrom, but not for data that need a copy (rule 28, reused GTIDs need a copy).
+func (s *step) mayGoOnWith(t Topology) bool {
+	return s.streamsFrom(t) && s.Data.Watermark.ReusedGTIDs == notReused
+}
 
 // explainPause returns what is unusual about a server without the lease during a pause, or "".
 func explainPause(server database.Status) string {
@@ -153,7 +158,7 @@ func (s *step) topologyRead(ev TaskDone) {
 		s.explainWait("waits for a primary")
 	case s.hangs():
 		s.querySuccessor(ev)
-	case s.streamsFrom(t):
+	case s.mayGoOnWith(t):
 		s.AsReplica = ReplicaState{Topology: t, Version: ev.Version}
 		s.Wait.Why = ""
 		if s.needsPrimary() {
@@ -218,7 +223,7 @@ func (s *step) primaryQueried(ev TaskDone) {
 
 	own := s.Data.HaltedAt
 	s.noteReusedGTIDs(own.History, from.History)
-	from.ReusesGTIDs = s.Recovery.ReusedGTIDs != notReused
+	from.ReusesGTIDs = s.Data.Watermark.ReusedGTIDs != notReused
 	isIntact := !s.Server.RepairIncomplete && !s.Recovery.NeedsCopy && !from.ReusesGTIDs
 	isContinued := isIntact && own.ContinuedBy(from.History) && from.Contains(own.History)
 	isLogGone := s.Recovery.LogGoneOn == from.Timeline

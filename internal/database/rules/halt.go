@@ -116,6 +116,7 @@ func (s *step) applyHaltReport(report database.PositionReport) {
 	s.Server.RunID = report.RunID
 	s.Server.NeverJoined = report.NeverJoined
 	s.Server.LostTransactions = report.LostTransactions
+	s.Server.Differs = report.Differs
 	s.Server.UnprovenAcks = report.UnprovenAcks
 	s.Server.Up = true
 	s.Server.Writable = false

@@ -119,6 +119,9 @@ func (s State) ReadHealth(now time.Time, maxLag time.Duration) error {
 	if s.Recovery.RebuildOrdered {
 		return errAwaitsRebuild
 	}
+	if own := s.Data.Assessment; s.Phase != Primary && (!own.Usable || own.HasGoneBack) {
+		return errors.New(own.Why)
+	}
 	if lag := s.Staleness(now); lag > maxLag {
 		return fault.Lag.With(fault.Delay{Behind: lag.Round(time.Second).String(), Limit: maxLag.String()}).Err()
 	}

@@ -32,6 +32,7 @@ func (s *step) becomePrimary(group database.SyncGroup) {
 	s.Data.ReplicationHalted = false
 	s.Data.LastPrimaryPosition = s.Server.Position
 	s.Recovery = RecoveryState{}
+	s.Data.Watermark.ReusedGTIDs = notReused
 	s.Server.CopyDeadlock = false
 	if group.Acks >= 0 {
 		s.Polls.ServerWaitsForNoAcks = false // it was about the server before its promotion
@@ -159,8 +160,9 @@ func (s *step) isTopologyOutdated() bool {
 	t, own := s.Lease.Topology, s.Data.History
 	hostsDiffer := !slices.Equal(s.dataHosts(), t.DataHosts)
 	lacksLoss := s.Data.Watermark.Lineage.Loss > t.lineage().Loss
+	lacksReset := s.Data.Watermark.Lineage.Resets > t.Lineage.Resets
 	lacksPromotion := own.Timeline == t.Timeline && !t.Lineage.has(own)
-	return hostsDiffer || lacksLoss || lacksPromotion
+	return hostsDiffer || lacksLoss || lacksReset || lacksPromotion
 }
 
 // syncGroupSet handles the result of SetSyncGroup. If the server goes on confirming commits alone,

@@ -36,6 +36,8 @@ type Lineage struct {
 	// Replaced is the timeline with which an operator has last replaced the data; 0: nobody has. No
 	// earlier promotion belongs to the database. Earlier releases drop this field.
 	Replaced uint64 `json:"replaced,omitempty"`
+	// Resets counts how often the GTIDs have got another meaning, see reused.go.
+	Resets uint64 `json:"resets,omitempty"`
 }
 
 // maxPromotions is how many promotions a lineage keeps. The value of the lease has room for these.
@@ -74,6 +76,7 @@ func (l Lineage) merge(other Lineage) Lineage {
 	l.Unnamed = max(l.Unnamed, other.Unnamed)
 	l.Forgotten = max(l.Forgotten, other.Forgotten)
 	l.Loss = max(l.Loss, other.Loss)
+	l.Resets = max(l.Resets, other.Resets)
 	for _, p := range other.Promotions {
 		if i, found := slices.BinarySearchFunc(l.Promotions, p, Promotion.compare); !found {
 			l.Promotions = slices.Insert(slices.Clone(l.Promotions), i, p)

@@ -335,7 +335,7 @@ func (m *model) settled() bool {
 		if i == m.holder || !h.Member {
 			continue
 		}
-		if !h.canServe() || h.Primary || h.Empty || h.RepairIncomplete || h.Filtered || int(h.Source) != m.holder || h.SourceTimeline != p.Log.Timeline() || h.Log.Len != p.Log.Len {
+		if !h.canServe() || h.Primary || h.Empty || h.RepairIncomplete || h.Differs() || int(h.Source) != m.holder || h.SourceTimeline != p.Log.Timeline() || h.Log.Len != p.Log.Len {
 			return false
 		}
 		if !slices.Equal(h.Log.Entries[:p.Log.Len], p.Log.Entries[:p.Log.Len]) {

@@ -44,6 +44,7 @@ func (m *model) advance(i int, ev Event) {
 	}
 	m.expectOneCopy(i, next)
 	h.step = next
+	m.expectNoReaders(i)
 	if at := next.AsPrimary.SyncGroupSince; !at.IsZero() {
 		h.groupSetAt = at
 	}
@@ -109,7 +110,7 @@ func (h *simHost) startWrite(e WriteTopology) {
 
 // isGone reports whether a host no longer has the data that it had.
 func (h simHost) isGone() bool {
-	return !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Log.Len < h.had
+	return !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Differs() || h.Log.Len < h.had
 }
 
 // interrupt ends the call of a server, which may have been carried out or not.
@@ -258,7 +259,7 @@ func (m *model) daemon(i int) {
 		m.advance(i, nil)
 		// No lineage tells a backup from the data before a replacement. If it cannot follow, it says so.
 		cannotFollow := h.Errant > 0 && h.step.Wait.ServerFailed || h.Restored && h.Log.Timeline() < m.replacedAt && strings.HasPrefix(h.step.Wait.Why, "receives nothing")
-		if m.calm && (h.step.Phase == NeedsOperator || (h.Filtered || cannotFollow) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
+		if m.calm && (h.step.Phase == NeedsOperator || (h.step.Differs().Any() || cannotFollow) && !h.step.Recovery.RebuildOrdered) && m.holder != nobody && m.hosts[m.holder].step.AsPrimary.CommitTested && m.hosts[m.holder].step.Phase == Primary {
 			m.advance(i, Rebuild{})
 		}
 	}

@@ -151,7 +151,7 @@ func (m *model) isNeeded(i int) bool {
 	for _, g := range m.topology.SyncGroups {
 		lost := 0
 		for j := range m.n {
-			if h := &m.hosts[j]; g.Has(modelserver.Addr(j)) && (j == i || !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Filtered || h.Log.Len < h.had || m.rule.Strict && (!h.isComplete() || m.isAboutToCopy(j))) { // see rule 17
+			if h := &m.hosts[j]; g.Has(modelserver.Addr(j)) && (j == i || !h.Member || h.Empty || h.Restored || h.NeverJoined || h.Differs() || h.Log.Len < h.had || m.rule.Strict && (!h.isComplete() || m.isAboutToCopy(j))) { // see rule 17
 				lost++
 			}
 		}
@@ -175,7 +175,7 @@ func (m *model) hasDiverged(i, later int) bool {
 // isComplete reports whether a host has usable data, and nothing is about to replace them.
 func (h *simHost) isComplete() bool {
 	_, repair := h.call.(Repair)
-	return h.Member && !h.Empty && !h.Restored && !h.NeverJoined && !h.Filtered && h.Log.Len >= h.had && !h.RepairIncomplete && !repair
+	return h.Member && !h.Empty && !h.Restored && !h.NeverJoined && !h.Differs() && h.Log.Len >= h.had && !h.RepairIncomplete && !repair
 }
 
 func (m *model) loseDisk(i int) {

@@ -229,6 +229,9 @@ func (m *model) promote(i int, e Promote, fault callFault) error {
 	if fault.fails || i == m.unable {
 		return modelserver.ErrFailed
 	}
+	if m.hosts[i].ChangedRows && m.hosts[i].step.Orders.Promotion.Lost == nil {
+		m.fail("host %d is promoted with changed rows", i)
+	}
 	if err := m.servers.Promote(i, e.Timeline, e.SyncGroup); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package rules
 
 import (
 	"testing"
+	"time"
 
 	"murakumo/internal/testkit/needs"
 )
@@ -46,6 +47,27 @@ func (m *model) writeOnReplica(i int) {
 	if h.Up && !h.Primary && h.isComplete() && h.Source != nobody && h.Errant == 0 && h.Log.Len > 0 && h.Log.Entries[h.Log.Len-1].Writer != m.servers.WriterOf(i) && h.Log.Timeline() == h.SourceTimeline {
 		h.Errant = 1 + m.r.IntN(8)
 		m.logf("%d has %d transactions of its own", i, h.Errant)
+		if h.Errant > 4 && h.state == running && h.call == nil && !h.step.Data.ReplicationHalted && h.lease == 0 && !m.isNeeded(i) {
+			m.changeRows(i)
+		}
+	}
+}
+
+// changeRows makes the transactions of a replica's own change rows. Its daemon sees that, and stores
+// its watermark: the moment until then is a limit of the promise.
+func (m *model) changeRows(i int) {
+	h := &m.hosts[i]
+	h.ChangedRows = true
+	m.logf("%d has changed rows", i)
+	m.advance(i, m.poll(i))
+	h.watermark = h.step.Data.Watermark
+	m.countConfirmers()
+}
+
+// expectNoReaders fails if clients are sent to rows that somebody has changed on a replica.
+func (m *model) expectNoReaders(i int) {
+	if h := &m.hosts[i]; h.ChangedRows && h.step.ReadHealth(m.now, time.Hour) == nil {
+		m.fail("host %d serves reads with changed rows", i)
 	}
 }
 

@@ -13,7 +13,7 @@ func (s *step) oldData(from database.Source) database.OldData {
 	switch {
 	case s.Data.Watermark.IsSuperseded && !s.Recovery.RebuildIsExplicit:
 		return database.OldData{Replacement: s.Data.Watermark.Lineage.Replaced}
-	case s.Recovery.RebuildOrdered, s.Server.Empty, s.Recovery.ReusedGTIDs != notReused:
+	case s.Recovery.RebuildOrdered, s.Server.Empty, s.Data.Watermark.ReusedGTIDs != notReused:
 		return database.OldData{}
 	case s.Data.ReplicationHalted && !s.Server.RepairIncomplete:
 		return s.compareOldData(from)

@@ -43,6 +43,7 @@ func (p PromotionOrder) isValid(now time.Time) bool { return now.Before(p.Until)
 // this host, because Orders.Adopted ends at once for a database that is known.
 func (s *step) adopt(ev Adopted) {
 	s.markIntact()
+	s.forgetFinding()
 	s.Data.HasOrphanedCommits = false
 	s.Data.Watermark.IsSuperseded = false
 	s.Recovery.RebuildOrdered, s.Recovery.RebuildIsExplicit = false, false

@@ -3,6 +3,7 @@ package rules
 import (
 	"net/netip"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 )
 
@@ -32,8 +33,8 @@ func (s State) Unready(cfg Config) string {
 	switch {
 	case s.Phase != Replica || !s.hasOurData():
 		return ""
-	case s.Server.Unready.Any():
-		return s.Server.Unready.String()
+	case s.unreadyFaults().Any():
+		return s.unreadyFaults().String()
 	case s.Recovery.RebuildOrdered:
 		return errAwaitsRebuild.Error()
 	case s.AsReplica.Topology.leavesOut(cfg.Self) && !leftOutOnPurpose:
@@ -43,6 +44,9 @@ func (s State) Unready(cfg Config) string {
 	}
 	return ""
 }
+
+// unreadyFaults returns the faults behind Unready, if there are any.
+func (s State) unreadyFaults() problem.Faults { return problem.FirstOf(s.Differs(), s.Server.Unready) }
 
 // AwaitsAdoption reports whether the data are left alone, and an operator can adopt them for all
 // hosts.

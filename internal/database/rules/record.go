@@ -39,8 +39,8 @@ func (s *step) repairReason() string {
 	switch {
 	case s.Server.RepairIncomplete:
 		return "the repair before was not completed"
-	case s.Recovery.ReusedGTIDs != notReused:
-		return "the primary was behind this host, and may give its GTIDs to other transactions"
+	case s.Data.Watermark.ReusedGTIDs != notReused:
+		return "the primary may have other rows under the same GTIDs"
 	}
 	return "the primary does not continue their history"
 }

@@ -99,7 +99,7 @@ func TestTopologyHasRoom(t *testing.T) {
 	}
 	n = Topology{SystemID: "7550000000000000000", Primary: long[0], Timeline: 1 << 32, Token: 1 << 62, DataHosts: long}
 	for timeline := range uint64(2 * maxPromotions) {
-		n.Lineage = n.Lineage.merge(Lineage{[]Promotion{{1<<32 + timeline, database.Position{Timeline: 1 << 32, Offset: 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32, 1 << 32}).trimmed(database.History{})
+		n.Lineage = n.Lineage.merge(Lineage{[]Promotion{{1<<32 + timeline, database.Position{Timeline: 1 << 32, Offset: 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32, 1 << 32, 1 << 16}).trimmed(database.History{})
 	}
 	for i := range long {
 		n = n.with(database.SyncGroup{Hosts: slices.Delete(slices.Clone(long), i, i+1), Acks: 4})

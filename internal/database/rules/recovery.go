@@ -182,7 +182,11 @@ func (s *step) recoveryEnded(task Task, ev TaskDone) {
 		if s.Recovery.ReplacesOldState { // a primary that keeps too little log must not send copies all the time
 			s.Stream.NextCopyAt = s.now.Add(max(copyBackoff*took, time.Minute))
 		}
+		if task.Kind == Copying { // a repair only removes transactions
+			s.forgetFinding()
+		}
 		s.Recovery = RecoveryState{}
+		s.Data.Watermark.ReusedGTIDs = notReused
 		s.Data.Watermark.IsSuperseded = false
 		s.Server.Empty = false
 		s.Server.RepairIncomplete = false
@@ -194,6 +198,7 @@ func (s *step) recoveryEnded(task Task, ev TaskDone) {
 	s.Recovery.WasLockedOut = fault.PrimaryFull.In(fault.Of(ev.Err))
 	switch {
 	case errors.Is(ev.Err, database.ErrCopyDoesNotStart): // checkReplication retries the start, not the copy
+		s.forgetFinding()
 		s.Recovery = RecoveryState{}
 		s.Data.Watermark.IsSuperseded = false
 		s.Server = database.Status{SystemID: s.Data.SystemID}

@@ -8,9 +8,10 @@ import (
 
 // This file has rule 28, reused GTIDs need a copy. A primary that has gone back on its own timeline, as after
 // RESET MASTER, gives the GTIDs that its replicas have to other transactions. When it passes a replica again,
-// that one seems to be only behind, and would skip them.
+// that one seems to be only behind, and would skip them. A replica sees that itself if it is in time. Otherwise
+// it learns it from [Lineage.Resets], which also rises when an operator promotes data that are known to differ.
 
-// reuse is what a replica knows about that. It does not survive the daemon.
+// reuse is what a replica knows about that. The watermark stores the number.
 type reuse uint8
 
 const (
@@ -25,7 +26,25 @@ const (
 func (s *step) noteReusedGTIDs(own, primary database.History) {
 	isAhead := own.GTIDSet != "" && own.Timeline == primary.Timeline && own.Offset > primary.Offset && !primary.Contains(own)
 	if isAhead {
-		s.Recovery.ReusedGTIDs = max(s.Recovery.ReusedGTIDs, reusedWhileCounted)
+		s.Data.Watermark.ReusedGTIDs = max(s.Data.Watermark.ReusedGTIDs, reusedWhileCounted)
+	}
+}
+
+// resetsAfter returns Resets after the GTIDs of a history have got another meaning. Without GTIDs, the log
+// describes pages, and no position is reused.
+func (l Lineage) resetsAfter(h database.History) uint64 {
+	if h.GTIDSet == "" {
+		return l.Resets
+	}
+	return l.Resets + 1
+}
+
+// noteResets handles a lineage that may tell of a reset which the local data precede. Unless this host has
+// seen the reset itself, it may have followed since, and skipped transactions.
+func (s *step) noteResets(l Lineage) {
+	w := &s.Data.Watermark
+	if l.Resets > w.Lineage.Resets && w.SystemID != "" && w.ReusedGTIDs == notReused {
+		w.ReusedGTIDs = reusedSinceLeftOut
 	}
 }
 
@@ -33,8 +52,8 @@ func (s *step) noteReusedGTIDs(own, primary database.History) {
 // If commits wait for no replica at all, old data are as good as any.
 func (s *step) trackLeftOut() {
 	leavesOut := func(t Topology) bool { return t.leavesOut(s.cfg.Self) }
-	if s.Recovery.ReusedGTIDs == reusedWhileCounted && s.cfg.Synchronous > 0 &&
+	if s.Data.Watermark.ReusedGTIDs == reusedWhileCounted && s.cfg.Synchronous > 0 &&
 		slices.ContainsFunc([]Topology{s.AsReplica.Topology, s.env.SettledTopology, s.Lease.Topology}, leavesOut) {
-		s.Recovery.ReusedGTIDs = reusedSinceLeftOut
+		s.Data.Watermark.ReusedGTIDs = reusedSinceLeftOut
 	}
 }

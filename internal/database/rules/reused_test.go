@@ -70,3 +70,31 @@ func TestErrantTransactionIsNoReuse(t *testing.T) {
 		t.Errorf("it does not try to follow: %s", r.Wait.Why)
 	}
 }
+
+// TestMissedReset: the primary has passed the replica before that one compared their positions.
+func TestMissedReset(t *testing.T) {
+	p := newNode(t)
+	before := database.Status{History: primaryWithSet(100, "0-1-100").History, SystemID: "s", Up: true, Writable: true}
+	p.step(Polled{before})
+	p.step(Take{Token: 7, Topology: topologyOf(0, 3, 6, three)})
+	p.step(p.done(TaskDone{}))
+	p.Data.Watermark.Confirmed = before.History
+	before.History = primaryWithSet(2, "0-1-2").History
+	p.step(Polled{before})
+
+	r := newReturning(t)
+	r.Server.Streaming = true
+	r.own, r.primary = primaryWithSet(100, "0-1-100").PositionReport, primaryWithSet(300, "0-1-300")
+	r.topology, r.followErr = topologyOf(1, 3, 7, three), nil
+	r.topology.Lineage = p.Data.Watermark.Lineage
+	if !r.reaches(HaltingReplication, 3*time.Second) {
+		t.Fatal("it goes on following")
+	}
+	if r.restartDaemon(haltedStatus()); !r.Data.Assessment.Differs {
+		t.Errorf("its data count: %+v", r.Data.Assessment)
+	}
+	r.topology.SyncGroups = []database.SyncGroup{withoutThisHost}
+	if !r.reaches(Repairing, 3*time.Second) {
+		t.Errorf("it does not replace its data: %s", r.Wait.Why)
+	}
+}

@@ -318,8 +318,6 @@ type RecoveryState struct {
 	SilenceSince time.Time
 	// NeedsCopy reports that a repair cannot help, see [database.ErrNeedsCopy].
 	NeedsCopy bool
-	// ReusedGTIDs is whether the primary was found behind this host.
-	ReusedGTIDs reuse
 	// OldData is what was proven about the data before their repair began, and ComparedWith the
 	// timeline of the primary at that time.
 	OldData      database.OldData

@@ -46,6 +46,7 @@ func (s *step) advance() {
 	case s.Phase == NeedsOperator:
 		s.reconsider()
 	}
+	s.trackFinding()
 	s.Data.Assessment = s.assess()
 }
 

@@ -54,7 +54,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Starts:      s.isStarting(),
 		Hangs:       s.hangs() && !s.Process.IdleInPause,
 		BestEffort:  s.Server.BestEffort,
-		Behind:      !s.Server.Unready.Any(),
+		Behind:      !s.unreadyFaults().Any(),
 		CopyError:   s.Recovery.CopyError,
 		ClaimsCopy:  s.claimsTurn(),
 		Source:      s.AsReplica.Topology.Primary,
@@ -77,7 +77,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		d.Faults.Withheld = s.Server.Withheld
 	}
 	if d.Unready != "" {
-		d.Faults.Unready = s.Server.Unready
+		d.Faults.Unready = s.unreadyFaults()
 	}
 	switch {
 	case !s.Polls.HasStatus && s.Wait.Why != "":

@@ -222,6 +222,9 @@ func (s *step) storePromotion(reports []PositionReceived) {
 	if mayLoseCommits || len(t.SyncGroups) == 0 || s.Orders.AcceptLoss {
 		t.Lineage.Loss = t.Timeline // which also ends the floor
 	}
+	if s.assess().Differs { // the other hosts have to copy these rows
+		t.Lineage.Resets = s.Data.Watermark.Lineage.resetsAfter(own.History)
+	}
 	t.SyncGroups = s.groupsAfterPromotion(reports)
 	s.writeTopology(t)
 }
@@ -339,6 +342,7 @@ func (s *step) promoted(err error) {
 	s.Server.Up = true
 	s.Server.Writable = true
 	s.Server.Replicas = nil
+	s.forgetFinding()
 	s.becomePrimary(s.Lease.Topology.newest())
 	s.AsPrimary.UnconfirmedSince, s.AsPrimary.PromotedAt = s.now, s.now
 }

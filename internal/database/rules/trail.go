@@ -45,7 +45,7 @@ func (s *step) trackTrail() {
 	hasSource := s.Server.Streaming && s.Server.Source.IsValid()
 	switch {
 	case s.Phase == Primary:
-	case s.Server.Filtered: // a filter can leave out the newest transactions
+	case s.Differs().Any(): // a filter can leave out the newest transactions
 		*t = trail{}
 	case s.Phase == Replica && hasSource && s.hasOurData():
 		t.advance(s.Server.Applied())

@@ -27,6 +27,11 @@ type Watermark struct {
 	// ConfirmedAloneOn is the timeline of the server if its commits waited for no replica when a
 	// daemon last saw it as primary, otherwise 0.
 	ConfirmedAloneOn uint64 `json:"alone_on,omitempty"`
+	// Finding and ReusedGTIDs are what is known against the rows, whatever their position.
+	Finding     Finding `json:"finding,omitzero"`
+	ReusedGTIDs reuse   `json:"reused,omitempty"`
+	// IsReference reports that the data are those of a primary, and have received nothing since.
+	IsReference bool `json:"reference,omitempty"`
 	// Lineage and DataHosts come from the topologies that this host has seen. The arbiter can lose
 	// them.
 	Lineage   Lineage      `json:"lineage,omitzero"`
@@ -42,6 +47,9 @@ func (s *step) recordTopology(t Topology) {
 	if w.SystemID != "" && w.SystemID != t.SystemID && !s.isNewReplacement(t.Lineage) {
 		*w = Watermark{}
 	}
+	if t.Primary == s.cfg.Self { // its data are those after each reset
+		w.Lineage.Resets = max(w.Lineage.Resets, t.Lineage.Resets)
+	}
 	s.recordLineage(t.lineage())
 	if len(t.DataHosts) > 0 {
 		w.DataHosts = t.DataHosts
@@ -52,6 +60,7 @@ func (s *step) recordLineage(l Lineage) {
 	if s.isNewReplacement(l) {
 		s.supersede()
 	}
+	s.noteResets(l)
 	w := &s.Data.Watermark
 	w.Lineage = w.Lineage.merge(l).trimmed(s.Data.History)
 }
@@ -117,7 +126,7 @@ func (s *step) markIntactIfCaughtUp() {
 func (s *step) needsCatchUpTarget() bool {
 	catchUp := s.Data.CatchUp
 	hasTarget := catchUp.Target.Timeline == s.AsReplica.Topology.Timeline && catchUp.RunID == s.Server.RunID
-	return !hasTarget && s.assess().Grade == Unproven && !s.Server.Filtered
+	return !hasTarget && s.assess().Grade == Unproven && !s.assess().Differs
 }
 
 // advanceWatermark updates the watermark after a poll.
@@ -128,6 +137,7 @@ func (s *step) advanceWatermark() {
 		if !server.Contains(w.Confirmed) {
 			// Somebody has reset the log, and its offsets start again. No watermark is comparable.
 			w.Lineage.Loss = server.Timeline + 1
+			w.Lineage.Resets = w.Lineage.resetsAfter(w.Confirmed)
 		}
 		s.markIntact()
 		s.advanceCommitPoint()

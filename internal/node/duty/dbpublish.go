@@ -15,7 +15,7 @@ type dbPublisher struct {
 	*dbBase
 	hasReads  bool // the alias for reads was published
 	isPrimary bool
-	filtered  bool
+	isPartial bool
 	hasLease  bool
 	lagRank   uint8
 	// replacesOld reports that a copy is under way because the primary has deleted log.
@@ -52,9 +52,9 @@ func (p *dbPublisher) publish(s rules.State) {
 		p.syncLapsedAt = s.AsPrimary.SyncLapsedAt
 		dbAlerts{p.dbBase}.syncLapse()
 	}
-	if s.Server.Filtered != p.filtered {
-		p.filtered = s.Server.Filtered
-		p.Records.SetPartial(p.name, p.filtered)
+	if s.ConfirmsNothing() != p.isPartial {
+		p.isPartial = s.ConfirmsNothing()
+		p.Records.SetPartial(p.name, p.isPartial)
 	}
 }
 

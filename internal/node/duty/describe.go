@@ -156,7 +156,7 @@ func (db *Database) describe() *why.Database {
 	s.Kind = db.cfg.Family()
 	s.Behind = s.Behind && s.Unready != ""
 	s.Unready = db.examiner.unready()
-	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || db.runner.State().Server.Filtered, Discarded: db.server.Discarded()}
+	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || db.runner.State().ConfirmsNothing(), Discarded: db.server.Discarded()}
 	d.NeedsWait = db.cfg.Kind == "redis"
 	if s.Role == dbreport.RoleReplica {
 		d.Lag = db.runner.State().Staleness(time.Now()).Seconds()
