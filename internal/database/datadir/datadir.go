@@ -25,6 +25,11 @@ type Dir struct {
 	Programs []string
 	// IgnoresDotDirs reports that the server ignores a subdirectory whose name begins with a dot.
 	IgnoresDotDirs bool
+	// OwnFiles are patterns for the files in Path that belong to the host, and that a copy keeps.
+	OwnFiles []string
+	// ExpectCopyable returns an error if the data in a directory have rows that copies leave out. Such
+	// an old copy is never deleted. It is called as the owner, and may be nil.
+	ExpectCopyable func(data string) error
 	// AsideDir is where the last MakeRoom has moved the earlier data; "": it has found none.
 	AsideDir string
 	// StateDir is the daemon's state directory. It has the marker file of an incomplete repair.

@@ -149,7 +149,8 @@ func (o oldCopy) isOn(primary database.Source) bool {
 }
 
 // checkOldCopy returns the bytes that an old copy occupies on each disk. It returns an error unless
-// the copy and its saved transactions are as the daemon has left them.
+// the copy and its saved transactions are as the daemon has left them, and it has no rows that
+// copies leave out.
 func (d *Dir) checkOldCopy(old oldCopy) (usage, error) {
 	if old.Removed != (SavedFile{}) {
 		if err := d.readBack(old.Removed); err != nil {
@@ -164,7 +165,10 @@ func (d *Dir) checkOldCopy(old oldCopy) (usage, error) {
 		}
 		used.add(size)
 	}
-	return used, nil
+	if d.ExpectCopyable == nil || len(old.Trees) == 0 {
+		return used, nil
+	}
+	return used, d.Owner.Do(func() error { return d.ExpectCopyable(old.Trees[0].Path) })
 }
 
 // deleteOldCopy deletes an old copy, or gives it up to the operator if a proof no longer holds. After

@@ -195,6 +195,16 @@ func TestOldCopyStays(t *testing.T) {
 			c.must(unix.Mount(c.home+"/other", c.f.Path+"/mounted", "", unix.MS_BIND, ""))
 			return listed(c)
 		},
+		"it has rows that copies leave out": func(c *copies) string {
+			aside := listed(c) // as an earlier release has listed it
+			c.f.ExpectCopyable = func(data string) error {
+				if Exists(data + "/shop/rows") {
+					return errors.New("no copy has these rows")
+				}
+				return nil
+			}
+			return aside
+		},
 		"an older backup was adopted": func(c *copies) string {
 			aside := listed(c)
 			c.primary.Forks = []database.Position{{Timeline: 1, Offset: 50}}

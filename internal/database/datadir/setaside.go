@@ -52,7 +52,7 @@ func IsMountPoint(path string) bool {
 }
 
 // MakeRoom empties the data directory for a copy, and sets the marker. It deletes an unfinished
-// copy, and sets everything else aside.
+// copy, and sets everything else aside. The files of the host stay.
 func (d *Dir) MakeRoom() error {
 	path := d.target()
 	d.AsideDir = ""
@@ -60,12 +60,15 @@ func (d *Dir) MakeRoom() error {
 	if err := errors.Join(err, d.deleteUnfinished()); err != nil {
 		return err
 	}
-	if len(files) > 0 {
+	if own := d.ownFilesAmong(files); len(files) > len(own) {
 		if Exists(d.copyMarker()) { // the marker stays with the data, and moves last
 			files = append(files, copyMarker)
 		}
 		if err := d.setAside(path, files); err != nil {
 			return cannotSetAside.With(problem.Failure{Error: err}).Wrap(err)
+		}
+		if err := d.bringBack(own); err != nil {
+			return err
 		}
 	} else if err := d.CheckDisk(); err != nil {
 		return err

@@ -85,7 +85,8 @@ func (d *Dir) InstallCopy() error {
 	return d.Owner.Do(func() error {
 		entries, err := os.ReadDir(d.Unfinished())
 		for _, entry := range entries {
-			if err == nil && entry.Name() != unfinished { // a backup program can bring any directory of the primary
+			// A backup program can bring any directory of the primary.
+			if err == nil && entry.Name() != unfinished && !d.isOwnFile(entry.Name()) {
 				from := filepath.Join(d.Unfinished(), entry.Name())
 				err = os.Rename(from, filepath.Join(d.Path, entry.Name()))
 			}
@@ -112,7 +113,7 @@ func (d *Dir) UninstallCopy() error {
 		names, err := d.content()
 		err = errors.Join(err, os.MkdirAll(d.Unfinished(), 0o700))
 		for _, name := range names {
-			if err == nil {
+			if err == nil && !d.isOwnFile(name) {
 				from := filepath.Join(d.Path, name)
 				err = os.Rename(from, filepath.Join(d.Unfinished(), name))
 			}

@@ -28,6 +28,8 @@ type Examination struct {
 	Overridden []string `json:"overridden,omitempty"`
 	// Mistake is what is wrong with a running server, mostly with its configuration.
 	Mistake problem.Faults `json:"mistake_faults,omitempty"`
+	// Audit are the tables, accounts and roles of a primary with which confirmed rows can be lost.
+	Audit problem.Faults `json:"audit_faults,omitempty"`
 	// Overrides are lines in a file of the daemon that hide a setting of the operator.
 	Overrides []Override `json:"overrides,omitempty"`
 	// Settings should be the same on all hosts.

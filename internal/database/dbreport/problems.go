@@ -191,6 +191,11 @@ var (
 		Title: "the database of {alias} on {host} needs repair", Reason: "{detail}",
 		Remedy: problem.SeeServerLog + repairSoon, Besides: repairSoon,
 	})
+	beyondPromise = Define[problem.AliasDetail](problem.Row{
+		Code: "rows-at-risk", Severity: problem.Warning,
+		Title: "the database of {alias} on {host} can lose confirmed rows", Reason: "{detail}",
+		Remedy: "Change these tables, accounts or roles on the primary.",
+	})
 	// Undone is a chore of the daemon that keeps failing.
 	Undone = Define[Chore](problem.Row{
 		Code: "database-chore", Severity: problem.Warning,
@@ -459,6 +464,7 @@ func (h Host) examinationProblems(alias string) (all List) {
 	}
 	all.Add(x.Error != "" && h.Summary.Role != RoleUnusable, unexamined.With(detail(x.Error)).Because(x.ErrorFaults))
 	all.Add(x.MistakeText != "" && !h.Summary.IsUnready(), Mistake.With(detail(x.MistakeText)).Because(x.Mistake))
+	all.Add(x.Audit.Any(), beyondPromise.With(detail(x.Audit.Reasons())).Because(x.Audit))
 	all.Add(x.FailsClients != "", failsClients.With(detail(x.FailsClients)))
 	all.Add(x.Free < database.LittleSpace(x.Size), x.space(alias))
 	all.Add(x.NoRoom != "", x.room(alias))

@@ -17,6 +17,8 @@ func New(o Options) *Server {
 			Path:           o.DataDir,
 			Programs:       []string{"mariadbd", "mysqld"},
 			IgnoresDotDirs: true,
+			OwnFiles:       ownFiles,
+			ExpectCopyable: expectOnlyClonedRows,
 			StateDir:       o.StateDir,
 			OnSetAside:     o.OnCopyStart,
 			OnDelete:       o.OnOldCopyDeleted,

@@ -124,8 +124,10 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 	if err := errors.Join(cp.binlog.pair(), cp.dir.ForgetCopy(), cp.identity.persist(from.SystemID)); err != nil {
 		return err
 	}
-	_, err = cp.replica.halt(ctx, "")
-	return err
+	if _, err := cp.replica.halt(ctx, ""); err != nil {
+		return err
+	}
+	return cp.noteEmptiedTables(ctx)
 }
 
 // killLeftovers kills the programs of an earlier copy. They outlive a killed daemon, and would

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/audit"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/lib/shell"
@@ -30,6 +31,8 @@ type examiner struct {
 	accounts   *accounts
 	filters    *filters
 	readiness  *readiness
+
+	audits audit.Repeater
 }
 
 // ready returns why the server cannot replicate safely as it runs now, or nil. It fixes nothing,
@@ -159,6 +162,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return nil
 	})
 	x.SetNoRoom(ex.dir.ForecastSpace(ex.binlog.externalFiles()...))
+	x.Audit = ex.audits.Latest(ctx, ex.connector.audited(), writable, ex.opts.AliasLog())
 	// MariaDB does not answer while commits wait, which is reported anyway.
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

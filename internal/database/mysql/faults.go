@@ -292,6 +292,11 @@ var (
 		Reason: "MySQL copies no data from version {donor} to version {recipient}",
 		Remedy: "Use the same version on both hosts.",
 	})
+	emptiedTables = problem.DefineFault[leftOutRows](problem.FaultRow{
+		Code: "mysql-copy-lacks-rows", Title: "a copy of MySQL has left out the rows of tables outside of InnoDB",
+		Reason: "its copy of the data lacks the rows of {tables}, because MySQL copies only those of InnoDB",
+		Remedy: "Change the engine to InnoDB on the primary. Then, to copy the data again, {advice}",
+	})
 	cannotListen = problem.DefineFault[problem.Failure](problem.FaultRow{
 		Code: "mysql-cannot-listen", Title: "the daemon of a primary cannot open a port for copies",
 		Reason: "{error}",
@@ -397,6 +402,7 @@ type (
 	}
 	maintenanceStatement struct{ Verb, Object, Time, Tool string }
 
+	leftOutRows   struct{ Tables, Advice string }
 	cloneVersions struct{ Donor, Recipient string }
 	ofDonor       struct{ Donor netip.Addr }
 	donorFailure  struct {

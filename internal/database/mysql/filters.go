@@ -142,6 +142,9 @@ func (f *filters) missingRows() problem.Faults {
 	if id, skipped := strings.CutPrefix(string(settings), skippedMarker); skipped {
 		return skippedRows.With(sharedID{ID: number(strings.TrimSpace(id)), Advice: f.opts.RebuildAdvice()})
 	}
+	if names, emptied := strings.CutPrefix(string(settings), emptiedMarker); emptied {
+		return emptiedTables.With(leftOutRows{Tables: names, Advice: f.opts.RebuildAdvice()})
+	}
 	return lacksRows.With(filteredReplica{
 		Product:  f.install.productName(),
 		Settings: string(settings),

@@ -80,6 +80,7 @@ type tasks struct {
 func (s *Server) Close() {
 	s.tasks.cancel()
 	s.tasks.group.Wait()
+	s.examiner.audits.Stop()
 	s.counting.close()
 	s.poller.close()
 }

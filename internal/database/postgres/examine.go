@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/audit"
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
 )
@@ -24,6 +25,8 @@ type examiner struct {
 	settings  *settingsEditor
 	copies    *slotCopies
 	survey    *needsSurvey
+
+	audits audit.Repeater
 }
 
 const examineQuery = `SELECT split_part(current_setting('server_version'), ' ', 1), pg_is_in_recovery()::text, (` + rewindable + `)::text,
@@ -86,6 +89,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err := ex.survey.addTo(ctx, c, &x); err != nil {
 		return x, err
 	}
+	x.Audit = ex.audits.Latest(ctx, ex.local.audited(), x.Primary, ex.opts.AliasLog())
 	x.Slots, err = ex.slots(ctx, c)
 	if err != nil {
 		return x, err

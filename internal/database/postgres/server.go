@@ -283,5 +283,6 @@ func (s *Server) Close() {
 	s.poll.closeConn()
 	s.poll.last = pollResult{}
 	s.poll.mu.Unlock()
+	s.examiner.audits.Stop()
 	s.background.Wait()
 }

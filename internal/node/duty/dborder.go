@@ -25,6 +25,10 @@ type (
 	loginRetrier interface{ LogInAgain() }
 	// copyChecker returns why a copy would fail, before the present data are set aside.
 	copyChecker interface{ CanCopy() error }
+	// auditor returns why the tables or accounts of the local data would lose confirmed rows.
+	auditor interface {
+		RefuseAdoption(ctx context.Context) error
+	}
 	// adopter marks the local data as those of the database.
 	adopter interface {
 		Choose(ctx context.Context, systemID string) error
@@ -68,8 +72,15 @@ func (o Orders) adopt(ctx context.Context, s rules.State) error {
 	if err := o.server.Ready(ctx); err != nil {
 		return control.Errorf(control.Conflict, "%w", err)
 	}
-	if latest := o.await(ctx, rules.State.IsAdoptionKnown); !latest.IsAdoptionKnown() {
+	latest := o.await(ctx, rules.State.IsAdoptionKnown)
+	if !latest.IsAdoptionKnown() {
 		return o.explain(rules.RefusedNotAdopted, latest)
+	}
+	isFirst := latest.Data.SystemID == "" // a later adoption is a restore, for which clients wait
+	if server, ok := o.server.(auditor); ok && isFirst {
+		if err := server.RefuseAdoption(ctx); err != nil {
+			return control.Errorf(control.Conflict, "%w", err)
+		}
 	}
 	if server, ok := o.server.(adopter); ok { // last, because its mark would stay after a refusal
 		if err := server.Choose(ctx, s.Data.SystemID); err != nil {

@@ -60,6 +60,8 @@ type ServerFaults struct {
 	Login error
 	// LacksLibrary: its host lacks a library that the data need.
 	LacksLibrary bool
+	// FailsAudit: it has a table that a copy would empty.
+	FailsAudit bool
 	// NeedsRestart: it has a new setting. After the restart, it lags for CatchUpTakes.
 	NeedsRestart bool
 	CatchUpTakes time.Duration

@@ -324,6 +324,15 @@ func (d *driver) CanYield(context.Context, database.Offer) error {
 
 // A fake server has no accounts or disks that could be wrong.
 
+func (d *driver) RefuseAdoption(context.Context) error {
+	return d.do(func() error {
+		if d.db.faults[d.host].FailsAudit {
+			return errors.New("nothing was adopted: a copy would empty a table")
+		}
+		return nil
+	})
+}
+
 func (*driver) Reconcile(context.Context)       {}
 func (*driver) ProbeDisk(context.Context) error { return nil }
 func (*driver) Ready(context.Context) error     { return nil }

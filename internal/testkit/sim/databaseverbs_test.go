@@ -117,6 +117,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 		serverFault(func(f *sim.ServerFaults) { f.FullIn = run })(s, a)
 	}},
 	{"the server of HOST lacks a library", serverFault(func(f *sim.ServerFaults) { f.LacksLibrary = true })},
+	{"the data of HOST fail the audit", serverFault(func(f *sim.ServerFaults) { f.FailsAudit = true })},
 	{"the server of HOST starts slowly", serverFault(func(f *sim.ServerFaults) { f.StartsSlowly = true })},
 	{"the server of HOST copies slowly", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{CopiesSlowly: true} })},
 	{"the server of HOST deletes its log", func(s *databaseStory, a arguments) { s.Database.DeleteLog(a.hosts[0]) }},

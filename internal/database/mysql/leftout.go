@@ -1,0 +1,74 @@
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"murakumo/internal/lib/shell"
+)
+
+// This file has what a copy does not bring from the primary.
+
+// ownFiles are the files in the data directory that belong to the host, and that a copy keeps: the
+// settings of SET PERSIST, and certificates with their keys. auto.cnf is none of them: with its
+// earlier server_uuid, the host would use the GTIDs of discarded transactions again.
+var ownFiles = []string{"mysqld-auto.cnf", "*.pem", "*.crt", "*.key", "*.crl"}
+
+// noteEmptiedTables records in a new copy of MySQL that it lacks the rows of tables outside of InnoDB.
+// Its GTIDs are those of the primary all the same. Nobody knows whether such a table had rows.
+func (cp *copier) noteEmptiedTables(ctx context.Context) error {
+	if cp.install.maria {
+		return nil
+	}
+	names, err := cp.connector.audited().EmptiedByClone(ctx)
+	if err != nil {
+		return fmt.Errorf("look for tables that the copy has left out: %w", err)
+	}
+	if names == "" {
+		return nil
+	}
+	return cp.dir.Write(cp.filters.markerFile(), emptiedMarker+names)
+}
+
+// emptiedMarker begins the marker file of such a copy. The names of the tables follow.
+const emptiedMarker = "tables outside of InnoDB: "
+
+// clonedOrRowless are the endings of the files of InnoDB, and of the definitions, indexes and
+// counters of other engines.
+var clonedOrRowless = []string{".ibd", ".sdi", ".MYI", ".MRG", ".CSM"}
+
+// expectOnlyClonedRows returns an error if the data in a directory can have rows that CLONE leaves
+// out. MySQL has a file *.sdi for each table outside of InnoDB. MariaDB has none, and its copies have
+// the files of all engines.
+func expectOnlyClonedRows(data string) error {
+	schemas, err := os.ReadDir(data)
+	if err != nil {
+		return err
+	}
+	isDefinition := func(file os.DirEntry) bool { return filepath.Ext(file.Name()) == ".sdi" }
+	for _, schema := range schemas {
+		if !schema.IsDir() || schema.Name() == "mysql" { // it has the tables of the server's logs
+			continue
+		}
+		dir := filepath.Join(data, schema.Name())
+		files, err := os.ReadDir(dir)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(files, isDefinition) {
+			continue
+		}
+		for _, file := range files {
+			if slices.Contains(clonedOrRowless, filepath.Ext(file.Name())) {
+				continue
+			}
+			if info, err := file.Info(); err != nil || info.Size() > 0 {
+				return fmt.Errorf("%s has rows outside of InnoDB, which copies leave out", shell.Shown(filepath.Join(dir, file.Name())))
+			}
+		}
+	}
+	return nil
+}
