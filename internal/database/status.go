@@ -42,6 +42,9 @@ type Status struct {
 	History
 	// TornTail is the length of a partial record at the end of the log. A crash can remove it.
 	TornTail uint64
+	// Committed is a recent History of a primary up to which no commit waits for a replica any more,
+	// whether or not the replicas have applied it. It is zero if the driver cannot tell.
+	Committed History
 	// WriteStamp changes when clients have written on a primary. It is "" if the offset shows that,
 	// because the log of an idle server does not grow.
 	WriteStamp string
@@ -95,8 +98,9 @@ type Status struct {
 	// LostTransactions reports that a replica has lost transactions that its watermark may not cover,
 	// such as those that it had not applied yet.
 	LostTransactions bool
-	// UnprovenAcks reports that a replica may have lost transactions that it had acknowledged and
-	// not synced, as after a power failure. It ends when the replica has caught up with a primary.
+	// UnprovenAcks reports that a replica may lack transactions that it has acknowledged: a power
+	// failure can have taken them, or it cannot read them. It ends when the replica has caught up with
+	// a primary.
 	UnprovenAcks bool
 	// Source is the host that the server is set up to follow, and SourceTimeline the timeline that
 	// it was given with that host.

@@ -39,6 +39,8 @@ type Product struct {
 	Volatile bool
 	// UnsyncedAcks reports that a replica syncs only what it has applied, and acknowledges more.
 	UnsyncedAcks bool
+	// ReportsCommitted reports that a primary has [database.Status.Committed].
+	ReportsCommitted bool
 	// KeepsMemory is the built-in driver of Redis: no halt or stop ends a volatile server.
 	KeepsMemory bool
 	// BestEffort is what each server reports in [database.Status.BestEffort].

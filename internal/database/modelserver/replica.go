@@ -19,7 +19,9 @@ func (c *Cluster) Stream(host int) {
 	if s.Primary || !s.canSend() {
 		return
 	}
-	c.apply(s)
+	if !s.AppliesLate {
+		c.apply(s)
+	}
 	if s.Source == Nobody {
 		return
 	}
@@ -76,6 +78,7 @@ func (c *Cluster) HaltReplication(host int) error {
 	s := c.Servers[host]
 	s.sourceBeforeHalt = s.Source
 	s.Source = Nobody
+	s.AppliesLate = false
 	c.apply(s)
 	if s.Applied < s.Log.Len {
 		return ErrPending

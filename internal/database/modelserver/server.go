@@ -76,6 +76,8 @@ type Process struct {
 	Up, Primary bool
 	// A server that is Hung or Loading keeps its data, and serves nobody.
 	Hung, Loading bool
+	// AppliesLate reports that a replica applies nothing until it halts, as when a client holds a lock.
+	AppliesLate bool
 	// Run changes with each start. HaltedRun is its value at the end of the last halt.
 	Run, HaltedRun int
 	// Applied is how much of its log a replica shows. After a start, that is less than it has.

@@ -46,6 +46,9 @@ func (c *Cluster) Poll(host int) database.Status {
 		status.SyncGroup = s.NextGroup
 		status.Replicas = c.replicasOf(host)
 		status.CopyDeadlock = c.isDeadlocked(host, status.Replicas)
+		if c.Product.ReportsCommitted {
+			status.Committed = c.History(host, s.Confirmed)
+		}
 	}
 	if s.Loading {
 		status.Loading = true

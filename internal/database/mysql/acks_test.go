@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -67,8 +68,22 @@ func (p *powerTest) reboot() {
 	p.server.acks.bootID += "+"
 }
 
+// mountAgain kills the server, and gives its files a directory that the kernel has not seen before.
+func (p *powerTest) mountAgain() {
+	p.Helper()
+	p.check(p.server.Kill())
+	dir, earlier := p.server.DataDir, p.server.DataDir+".unmounted"
+	p.check(errors.Join(os.Rename(dir, earlier), os.Mkdir(dir, 0o700), p.server.dir.Owner.Chown(dir)))
+	files, err := os.ReadDir(earlier)
+	p.check(err)
+	for _, file := range files {
+		p.check(os.Rename(filepath.Join(earlier, file.Name()), filepath.Join(dir, file.Name())))
+	}
+	p.check(os.Remove(earlier))
+}
+
 // halt halts the replica twice, and expects each report to count or not. One that counts has all rows.
-func (p *powerTest) halt(want ackProof) {
+func (p *powerTest) halt(want ackVerdict) {
 	p.Helper()
 	for range 2 {
 		report, err := p.server.HaltReplication(p.Context())
@@ -128,8 +143,8 @@ func (p *powerTest) check(err error) {
 	}
 }
 
-// TestUnsyncedRelayLog: with the default settings, a replica counts only if its kernel has not ended
-// before the relay log was on the disk.
+// TestUnsyncedRelayLog: with the default settings, a replica counts only if the page cache of its relay
+// log has lasted until the log was on the disk.
 func TestUnsyncedRelayLog(t *testing.T) {
 	p := newPowerTest(t)
 	t.Log("the power fails")
@@ -140,8 +155,20 @@ func TestUnsyncedRelayLog(t *testing.T) {
 	p.halt(acksUnproven)
 	p.follow()
 
-	t.Log("only the server is killed")
+	t.Log("the disk fails, and is mounted again without a reboot")
 	p.acknowledge()
+	p.mountAgain()
+	p.cutRelayLog()
+	p.halt(acksUnproven)
+	p.follow()
+
+	t.Log("the daemon is upgraded from 0.11, and later only the server is killed")
+	p.acknowledge()
+	p.replace("murakumo.acks", p.server.acks.bootID+"\n")
+	p.server.acks.mount.Close()
+	if st, err := p.server.Poll(t.Context()); err != nil || st.UnprovenAcks {
+		t.Fatalf("with the marker of 0.11, unproven: %v, %v", st.UnprovenAcks, err)
+	}
 	kill(t, p.server)
 	p.halt(acksProven)
 	p.follow()
@@ -287,6 +314,41 @@ func TestStaleReplicationFiles(t *testing.T) {
 		}
 		p.halt(acksUnproven)
 		p.follow()
+	}
+}
+
+func TestJudgeAcks(t *testing.T) {
+	receives := replicaStatus{"Replica_IO_Running": "Connecting", "Using_Gtid": "No"}
+	stopped := replicaStatus{"Replica_IO_Running": "No", "Using_Gtid": "No"}
+	byGTID := replicaStatus{"Replica_IO_Running": "Yes", "Auto_Position": "1"}
+	thisRun, earlierRun, earlierBoot := cachedBy("boot", "run"), cachedBy("boot", "other"), cachedBy("other", "run")
+	for name, c := range map[string]struct {
+		facts ackFacts
+		want  ackVerdict
+	}{
+		"it has never acknowledged":    {ackFacts{replica: byGTID}, noAcks},
+		"it has halted":                {ackFacts{}, noAcks},
+		"its server still runs":        {ackFacts{marker: thisRun, replica: stopped}, acksProven},
+		"only its server has crashed":  {ackFacts{marker: earlierRun, replica: stopped, stayedMounted: true}, acksProven},
+		"its disk was mounted again":   {ackFacts{marker: earlierRun, replica: stopped}, acksUnproven},
+		"and it was started by hand":   {ackFacts{marker: earlierRun, replica: receives}, acksUnproven},
+		"its disk has dropped writes":  {ackFacts{marker: earlierRun, replica: stopped, stayedMounted: true, syncFailed: true}, acksUnproven},
+		"its power has failed":         {ackFacts{marker: earlierBoot, replica: receives, stayedMounted: true}, acksUnproven},
+		"it was shut down":             {ackFacts{marker: earlierBoot, replica: stopped, wasShutDown: true}, acksProven},
+		"it syncs each event":          {ackFacts{marker: relayLogSynced, replica: stopped}, acksProven},
+		"it has forgotten its source":  {ackFacts{marker: relayLogSynced}, acksUnproven},
+		"it has gone back to GTIDs":    {ackFacts{marker: thisRun, replica: byGTID}, acksUnproven},
+		"an earlier halt had no proof": {ackFacts{marker: relayLogLost, replica: receives, wasShutDown: true}, acksUnproven},
+		"its relay log was deleted":    {ackFacts{marker: thisRun, replica: receives, wentBack: true}, acksLost},
+		"the boot is unknown":          {ackFacts{marker: cachedBy("", "run"), replica: receives}, acksUnproven},
+		"0.11, and it still receives":  {ackFacts{marker: "boot", replica: receives}, acksProven},
+		"0.11, and it has restarted":   {ackFacts{marker: "boot", replica: stopped}, acksUnproven},
+		"0.11, and another boot":       {ackFacts{marker: "other", replica: receives}, acksUnproven},
+	} {
+		c.facts.boot, c.facts.run = "boot", "run"
+		if got := judgeAcks(c.facts); got != c.want {
+			t.Errorf("%s: %s, want %s", name, got, c.want)
+		}
 	}
 }
 

@@ -41,7 +41,6 @@ func New(o Options) *Server {
 // assembleBase creates the parts for the files, the process, and what the daemon owns inside the
 // server.
 func assembleBase(s *Server) {
-	s.acks = &ackRecord{opts: &s.Options, dir: s.dir, bootID: readBootID()}
 	s.identity = &identity{opts: &s.Options, dir: s.dir}
 	s.binlog = &binlog{
 		unlogged: &unloggedWrites{opts: &s.Options, dir: s.dir},
@@ -65,6 +64,7 @@ func assembleBase(s *Server) {
 		binlog:     s.binlog,
 		optionFile: s.optionFile,
 	}
+	s.acks = &ackRecord{opts: &s.Options, dir: s.dir, received: s.received, process: s.process, bootID: readBootID()}
 	s.connector = &connector{
 		opts:     &s.Options,
 		dir:      s.dir,
@@ -137,7 +137,6 @@ func assembleMonitoring(s *Server) {
 	}
 	s.status = &statusReader{
 		acks:       s.acks,
-		received:   s.received,
 		identity:   s.identity,
 		binlog:     s.binlog,
 		optionFile: s.optionFile,

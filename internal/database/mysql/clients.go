@@ -110,6 +110,19 @@ func (cl *clients) killLockHolders(ctx context.Context) {
 	}
 }
 
+// killAppliers kills the threads that apply the relay log. Each rolls its transaction back.
+func (cl *clients) killAppliers(ctx context.Context) {
+	c, err := cl.connector.connect(ctx)
+	if err != nil {
+		return
+	}
+	defer c.close()
+	appliers, _ := c.threads(ctx, func(t serverThread) bool { return t.user == systemUser }) // it is repeated
+	for _, t := range appliers {
+		c.kill(ctx, t.id)
+	}
+}
+
 // disconnect kills the connections of the clients that match, but not of replicas.
 func (cl *clients) disconnect(ctx context.Context, matches func(serverThread) bool) {
 	c, err := cl.connector.connect(ctx)

@@ -1,4 +1,5 @@
-// Package mysql is the driver for a MariaDB or MySQL server on this host. It decides nothing.
+// Package mysql is the driver for a MariaDB or MySQL server on this host. It reports facts, and
+// leaves it to package rules which host does what.
 //
 // The daemon runs as root and talks to the server through its Unix socket. Replicas follow by GTID.
 //
@@ -26,7 +27,7 @@
 // # Power failures
 //
 // A replica syncs what it applies, but by default not its relay log, and MariaDB does not sync its
-// position in that log either. acks.go decides whether the log can have lost acknowledged commits.
+// position in that log either. judgeAcks decides whether the log can have lost acknowledged commits.
 // drain.go applies what is there, and takes the position from the binary log.
 //
 // # Positions

@@ -5,14 +5,66 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"murakumo/internal/database/service"
 )
 
 // This file empties the relay log of a replica that halts. After a power failure, the log can lack
-// its end, and the server's notes about it can be old, empty or missing.
+// its end, and the server's notes about it can be old, empty or missing. relaylog.go gathers the
+// facts, isDrained and afterDrain decide, and the methods of replica act.
 
 // errStalePosition is the error of a MariaDB whose relay-log.info does not match its relay log. The
 // server reads that file only when it starts.
 var errStalePosition = errors.New("MariaDB does not find its position in the relay log")
+
+// isDrained reports whether the wait for the applier is over. The position of a replica that has lost
+// the end of its relay log can be after the end of the file.
+func isDrained(state applierState, verdict ackVerdict) bool {
+	return state == appliedAll || state == idleAtUnreadable && verdict.isDoubtful()
+}
+
+// drainFailure is why a replica has not applied its whole relay log.
+type drainFailure string
+
+const (
+	noFailure     drainFailure = ""
+	cancelled     drainFailure = "cancelled"
+	stalePosition drainFailure = "stale position" // see errStalePosition
+	unreadableLog drainFailure = "unreadable log"
+	otherFailure  drainFailure = "other" // such as a transaction that cannot be applied
+)
+
+// drainAction is what becomes of a relay log after the attempt to apply it.
+type drainAction string
+
+const (
+	deleteApplied  drainAction = "delete"           // the data have every acknowledged commit
+	deleteInDoubt  drainAction = "delete in doubt"  // the host does not count until it has caught up
+	deleteAndDoubt drainAction = "delete and doubt" // the same, and the marker has yet to say so
+	deleteUnacked  drainAction = "delete unacknowledged"
+	keepAndRestart drainAction = "restart" // see forgetPosition
+	keepAndFail    drainAction = "keep"
+)
+
+// afterDrain decides what becomes of a relay log. It is deleted only if it is applied, or if no
+// takeover relies on the rest. A replica that follows by GTID has acknowledged nothing.
+func afterDrain(verdict ackVerdict, failure drainFailure, byGTID bool) drainAction {
+	switch {
+	case failure == cancelled:
+		return keepAndFail
+	case failure == stalePosition:
+		return keepAndRestart
+	case verdict.isDoubtful():
+		return deleteInDoubt
+	case failure == noFailure:
+		return deleteApplied
+	case verdict == acksProven, failure == otherFailure:
+		return keepAndFail
+	case byGTID:
+		return deleteUnacked
+	}
+	return deleteAndDoubt // it may have acknowledged commits under a release without markers
+}
 
 // drainAndDetach applies the whole relay log, and only then removes the source and the relay log.
 // It also resets a server that reports no source, because it may have failed to read master.info.
@@ -24,41 +76,57 @@ func (rp *replica) drainAndDetach(ctx context.Context, c *session) error {
 	if err != nil {
 		return err
 	}
-	return c.exec(ctx, "STOP REPLICA", "RESET REPLICA ALL")
+	if err := rp.stopApplier(ctx, c); err != nil {
+		return err
+	}
+	return c.exec(ctx, "RESET REPLICA ALL")
 }
 
-// drain returns nil if the relay log may be deleted: it is applied, or the host does not count
-// until it has caught up with a primary. Such a host still applies what it can, because an operator
-// may have to go on with its data.
+// drain returns nil if the relay log may be deleted. A host that does not count still applies what it
+// can, because an operator may have to go on with its data.
 func (rp *replica) drain(ctx context.Context, c *session, r replicaStatus) error {
-	rp.received.observe(rp.process.runID(), r)
-	proof, err := rp.acks.examine(ctx, c, r)
+	verdict, err := rp.acks.examine(ctx, c, r)
 	if err != nil {
 		return err
 	}
-	err = rp.applyRelayLog(ctx, c, r, proof)
-	switch {
-	case err == nil && proof == acksProven:
-		return rp.acks.end()
-	case err == nil:
-		return nil
-	case c.maria && isError(err, noReplicaState) && !rp.hasForgottenPosition():
+	err = rp.applyRelayLog(ctx, c, r, verdict)
+	action := afterDrain(verdict, rp.classify(ctx, c, err), r.byGTID())
+	switch action {
+	case keepAndFail:
+		return err
+	case keepAndRestart:
 		return fmt.Errorf("%w: %w", errStalePosition, err)
-	case ctx.Err() != nil, proof == acksProven:
-		return err
-	case proof == noRecord && !isUnreadable(ctx, c, err):
-		return err
+	case deleteApplied:
+		return rp.acks.set(noMarker)
 	}
-	rp.opts.Log.Warn("database: the rest of the relay log cannot be applied, and is received again",
-		"alias", rp.opts.Alias, "error", err)
-	if proof == noRecord && !r.byGTID() { // it may have acknowledged commits under an earlier release
-		return rp.acks.markLost()
+	if err != nil {
+		rp.opts.Log.Warn("database: the rest of the relay log cannot be applied, and is received again",
+			"alias", rp.opts.Alias, "error", err)
+	}
+	if action == deleteAndDoubt {
+		return rp.acks.set(relayLogLost)
 	}
 	return nil
 }
 
-// applyRelayLog stops the receiver, and waits until the replica has applied everything.
-func (rp *replica) applyRelayLog(ctx context.Context, c *session, r replicaStatus, proof ackProof) error {
+// classify returns the kind of an error of applyRelayLog.
+func (rp *replica) classify(ctx context.Context, c *session, failure error) drainFailure {
+	switch {
+	case failure == nil:
+		return noFailure
+	case ctx.Err() != nil:
+		return cancelled
+	case c.maria && isError(failure, noReplicaState) && !rp.hasForgottenPosition():
+		return stalePosition
+	case isError(failure, noReplicaState, relayLogInit, noReceiverState8, noApplierState8):
+		return unreadableLog
+	}
+	r, err := c.replicaStatus(ctx)
+	return choose(err == nil && r.cannotReadRelayLog(), unreadableLog, otherFailure)
+}
+
+// applyRelayLog stops the receiver, and waits until the replica has applied each whole transaction.
+func (rp *replica) applyRelayLog(ctx context.Context, c *session, r replicaStatus, verdict ackVerdict) error {
 	if err := c.exec(ctx, "STOP REPLICA IO_THREAD"); err != nil {
 		return err
 	}
@@ -72,20 +140,56 @@ func (rp *replica) applyRelayLog(ctx context.Context, c *session, r replicaStatu
 			return err
 		}
 	}
-	if err := applyAll(ctx, c, proof); err != nil || !isMariaDBOfCluster {
+	if err := awaitApplier(ctx, c, verdict); err != nil || !isMariaDBOfCluster {
 		return err
 	}
 	return verifyAppliedIsLogged(ctx, c)
 }
 
-// isUnreadable reports whether applyRelayLog has failed over the relay log itself, and not over a
-// transaction in it.
-func isUnreadable(ctx context.Context, c *session, failure error) bool {
-	if isError(failure, noReplicaState, relayLogInit, noReceiverState8, noApplierState8) {
-		return true
+// awaitApplier runs the applier of a replica that has stopped receiving, until nothing is left for it.
+func awaitApplier(ctx context.Context, c *session, verdict ackVerdict) error {
+	const start template = "START REPLICA SQL_THREAD"
+	if err := c.exec(ctx, start); err != nil {
+		return err
 	}
-	r, err := c.replicaStatus(ctx)
-	return err == nil && r.cannotReadRelayLog()
+	return service.Until(ctx, "everything is applied", func() (bool, error) {
+		state, err := inspectApplier(ctx, c)
+		if err != nil {
+			return false, err
+		}
+		if state != stoppedAtApplied {
+			return isDrained(state, verdict), nil
+		}
+		if err := skipApplied(ctx, c); err != nil {
+			return false, err
+		}
+		return false, c.exec(ctx, start)
+	})
+}
+
+// skipApplied moves a MariaDB replica past the transactions that its binary log has. After a crash,
+// its stored position is before them, and after forgetPosition it can be inside one.
+func skipApplied(ctx context.Context, c *session) error {
+	if err := c.exec(ctx, "STOP REPLICA"); err != nil {
+		return err
+	}
+	target, isApplied, err := findUnapplied(ctx, c)
+	if err != nil || target.file == "" { // if the log is unreadable, the server reports that when it gets there
+		return err
+	}
+	const move template = "CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = ?, RELAY_LOG_POS = ?"
+	const skip template = "SET GLOBAL sql_slave_skip_counter = ?"
+	return c.run(ctx, move.with(target.file, target.at), skip.with(choose(isApplied, 1, 0)))
+}
+
+// stopApplier stops the replication of a server whose relay log may be deleted. If that log ends inside
+// a transaction, MySQL waits a minute for the rest, unless the threads that apply it are killed. No
+// replica acknowledges a part of a transaction.
+func (rp *replica) stopApplier(ctx context.Context, c *session) error {
+	if !c.maria {
+		defer repeat(ctx, rp.clients.killAppliers)()
+	}
+	return c.exec(ctx, "STOP REPLICA")
 }
 
 // hasForgottenPosition reports whether the running server was started by forgetPosition.

@@ -23,7 +23,7 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.SyncGr
 		return err
 	}
 	s.received.forget()
-	if err := s.acks.end(); err != nil {
+	if err := s.acks.set(noMarker); err != nil {
 		return err
 	}
 	if err := c.setSuperReadOnly(ctx, false); err != nil {

@@ -9,56 +9,64 @@ import (
 	"strings"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/service"
 	"murakumo/internal/lib/shell"
 )
 
-// This file makes a replica apply its relay log, and proves that it has applied all of it.
+// This file finds out how much of its relay log a replica has applied. It changes nothing.
 
-// applyAll waits until a replica that has stopped receiving has applied everything.
-func applyAll(ctx context.Context, c *session, proof ackProof) error {
-	if err := c.exec(ctx, "START REPLICA SQL_THREAD"); err != nil {
-		return err
+// applierState is how far a replica that receives nothing has got with its relay log.
+type applierState string
+
+const (
+	applying   applierState = "applying"
+	appliedAll applierState = "applied all" // each whole transaction is committed
+	// idleAtUnreadable: MariaDB waits for more, and the rest of its log cannot be read. It may just have
+	// deleted the file, or be about to stop with an error.
+	idleAtUnreadable applierState = "idle at an unreadable place"
+	// stoppedAtApplied: MariaDB has stopped at a transaction that it has already. Parallel threads or a
+	// filter leave gaps among the applied transactions.
+	stoppedAtApplied applierState = "stopped at an applied transaction"
+)
+
+// inspectApplier returns the state of the applier, or the fault that keeps it from going on.
+func inspectApplier(ctx context.Context, c *session) (applierState, error) {
+	r, err := c.replicaStatus(ctx)
+	if err != nil {
+		return "", err
 	}
-	return service.Until(ctx, "everything is applied", func() (bool, error) {
-		r, err := c.replicaStatus(ctx)
-		if err != nil {
-			return false, err
+	switch number(r["Last_SQL_Errno"]) {
+	case 0:
+		return inspectRunning(ctx, c, r)
+	case outOfOrder:
+		return stoppedAtApplied, verifyAlreadyApplied(ctx, c, r)
+	case relayLogError, relayLogError8: // a power failure can have cut the log inside its last transaction
+		if c.maria {
+			return appliedAll, verifyRelayLog(ctx, c, r)
 		}
-		switch r["Last_SQL_Errno"] {
-		case "", "0":
-		case fmt.Sprint(outOfOrder): // parallel threads or a filter have left a gap among applied transactions
-			if err := verifyAlreadyApplied(ctx, c, r); err != nil {
-				return false, err
-			}
-			if err := skipApplied(ctx, c); err != nil {
-				return false, err
-			}
-			return false, c.exec(ctx, "START REPLICA SQL_THREAD")
-		case fmt.Sprint(relayLogError), fmt.Sprint(relayLogError8): // a power failure has truncated the relay log
-			if c.maria {
-				err := verifyRelayLog(ctx, c, r)
-				return err == nil, err
-			}
-			all, err := hasAppliedRetrieved(ctx, c, r)
-			if err == nil && !all {
-				err = cannotApply(r, c.rebuildAdvice).Err()
-			}
-			return all, err
-		default:
-			return false, cannotApply(r, c.rebuildAdvice).Err()
+		if all, err := hasAppliedRetrieved(ctx, c, r); err != nil || all {
+			return appliedAll, err
 		}
-		if !c.maria {
-			return hasAppliedRetrieved(ctx, c, r)
-		}
-		// The state only shows when it is worth reading the relay log.
-		idle := strings.Contains(r["Replica_SQL_Running_State"], "has read all relay log")
-		if idle && proof == acksUnproven { // its position can be after the end of a cut file
-			has, _ := hasWholeTransaction(ctx, c, r)
-			return !has, nil
-		}
-		return idle && isRelayLogApplied(ctx, c, r), nil
-	})
+	}
+	return "", cannotApply(r, c.rebuildAdvice).Err()
+}
+
+// inspectRunning returns the state of an applier that has reported no error.
+func inspectRunning(ctx context.Context, c *session, r replicaStatus) (applierState, error) {
+	if !c.maria {
+		all, err := hasAppliedRetrieved(ctx, c, r)
+		return choose(all, appliedAll, applying), err
+	}
+	// The server's own words only show when it is worth reading the relay log.
+	if !strings.Contains(r["Replica_SQL_Running_State"], "has read all relay log") {
+		return applying, nil
+	}
+	switch has, err := hasWholeTransaction(ctx, c, r); {
+	case has:
+		return applying, nil
+	case err != nil:
+		return idleAtUnreadable, nil
+	}
+	return appliedAll, nil
 }
 
 // hasAppliedRetrieved reports whether MySQL has applied everything that it has received.
@@ -152,16 +160,21 @@ func verifyRelayLog(ctx context.Context, c *session, r replicaStatus) error {
 	return nil
 }
 
-// pendingRelayLogs returns the relay log file that a MariaDB replica is applying, and the later
-// files.
+// relayLogDir returns the directory of the relay log.
+func (c *session) relayLogDir(ctx context.Context) (string, error) {
+	base, err := c.value(ctx, "SELECT coalesce(@@global.relay_log_basename, @@global.datadir)")
+	return filepath.Dir(base), err
+}
+
+// pendingRelayLogs returns the relay log file that a replica is applying, and the later files.
 func pendingRelayLogs(ctx context.Context, c *session, r replicaStatus) ([]string, error) {
-	row, err := c.row(ctx, "SELECT coalesce(@@global.relay_log_basename, @@global.datadir)")
+	dir, err := c.relayLogDir(ctx)
 	if err != nil {
 		return nil, err
 	}
 	current := r["Relay_Log_File"]
 	base := strings.TrimSuffix(current, filepath.Ext(current))
-	files := logFiles(c.owner, filepath.Join(filepath.Dir(row[0]), base))
+	files := logFiles(c.owner, filepath.Join(dir, base))
 	return slices.DeleteFunc(files, func(f string) bool {
 		return parseCoordinates(filepath.Base(f)).compare(parseCoordinates(current)) < 0
 	}), nil
@@ -251,47 +264,28 @@ func hasWholeTransaction(ctx context.Context, c *session, r replicaStatus) (has 
 	return has, err
 }
 
-// isRelayLogApplied reports whether MariaDB has committed each whole transaction of its relay log.
-// An unreadable file proves nothing: the replica has just deleted it, or stops with an error.
-func isRelayLogApplied(ctx context.Context, c *session, r replicaStatus) bool {
-	has, err := hasWholeTransaction(ctx, c, r)
-	return err == nil && !has
-}
-
-// skipApplied moves a MariaDB replica past the transactions that its binary log has. After a crash,
-// its stored position is before them, and after forgetPosition it can be inside one.
-func skipApplied(ctx context.Context, c *session) error {
-	if err := c.exec(ctx, "STOP REPLICA"); err != nil {
-		return err
-	}
+// findUnapplied returns the first transaction in the relay log of a stopped MariaDB that its binary log
+// lacks. If there is none, it returns the last one, which is applied. The place is zero if the log
+// cannot be read.
+func findUnapplied(ctx context.Context, c *session) (place coordinates, isApplied bool, _ error) {
 	r, err := c.replicaStatus(ctx)
 	state, err2 := c.binlogState(ctx)
 	if err := errors.Join(err, err2); err != nil {
-		return err
+		return place, false, err
 	}
-	var target coordinates // the first transaction that is not applied, or else the last one
-	var applied bool
-	err = walkRelayLog(ctx, c, r, func(e relayEvent) bool {
+	_ = walkRelayLog(ctx, c, r, func(e relayEvent) bool { // what it has read is enough
 		if e.kind == "Gtid" {
 			g, err := e.gtid()
-			applied = err == nil && covers(state, g)
-			target = e.coordinates
-			return applied
+			isApplied = err == nil && covers(state, g)
+			place = e.coordinates
+			return isApplied
 		}
-		if e.at == firstEventAt && !applied { // no transaction begins before this file
-			target = e.coordinates
+		if e.at == firstEventAt && !isApplied { // no transaction begins before this file
+			place = e.coordinates
 		}
 		return true
 	})
-	if ctx.Err() != nil {
-		return err
-	}
-	if target.file == "" { // if the log is unreadable, the server reports that when it gets there
-		return nil
-	}
-	const move template = "CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION = 0, RELAY_LOG_FILE = ?, RELAY_LOG_POS = ?"
-	const skip template = "SET GLOBAL sql_slave_skip_counter = ?"
-	return c.run(ctx, move.with(target.file, target.at), skip.with(choose(applied, 1, 0)))
+	return place, isApplied, ctx.Err()
 }
 
 // endsTransaction reports whether an event is the last of a transaction. Without BEGIN, a statement

@@ -35,11 +35,15 @@ func TestEndOfRelayLog(t *testing.T) {
 		}
 		return r
 	}
+	isApplied := func(r replicaStatus) bool {
+		has, err := hasWholeTransaction(t.Context(), admin, r)
+		return err == nil && !has
+	}
 	pause := func() {
 		t.Helper()
 		two.Must("START REPLICA SQL_THREAD")
 		if err := needs.Poll(func() error {
-			if r := state(); !isRelayLogApplied(t.Context(), admin, r) {
+			if r := state(); !isApplied(r) {
 				return fmt.Errorf("it stays at %s:%s", r["Relay_Log_File"], r["Relay_Log_Pos"])
 			}
 			return nil
@@ -54,7 +58,7 @@ func TestEndOfRelayLog(t *testing.T) {
 		pause()
 		two.Must("FLUSH RELAY LOGS")
 		one.Must(statement)
-		if isRelayLogApplied(t.Context(), admin, state()) {
+		if isApplied(state()) {
 			t.Errorf("it has confirmed and not applied %s", statement)
 		}
 	}

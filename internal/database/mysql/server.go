@@ -29,11 +29,11 @@ type Server struct {
 	primaryProblems *problem.Set // failed chores that count only while this host is the primary
 
 	// The files, the process, and what the daemon owns inside the server.
-	acks       *ackRecord
 	identity   *identity
 	binlog     *binlog
 	optionFile *optionFile
 	process    *process
+	acks       *ackRecord
 	connector  *connector
 	clients    *clients
 	writer     *backgroundWriter
@@ -83,6 +83,7 @@ func (s *Server) Close() {
 	s.examiner.audits.Stop()
 	s.counting.close()
 	s.poller.close()
+	s.acks.mount.Close()
 }
 
 // Poll returns the status of the server, and changes nothing.

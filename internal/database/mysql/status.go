@@ -14,7 +14,6 @@ import (
 
 // statusReader asks a running server for its status. It changes nothing in the server.
 type statusReader struct {
-	received   *receiveTracker
 	acks       *ackRecord
 	identity   *identity
 	binlog     *binlog
@@ -24,6 +23,8 @@ type statusReader struct {
 	filters    *filters
 	semiSync   *semiSync
 	readiness  *readiness
+
+	commits commitTracker
 }
 
 // read fills st with the position and the replication state of the server.
@@ -63,6 +64,9 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 			return err
 		}
 		readPendingCommits(ctx, c, st)
+		if st.Committed, err = sr.commits.read(ctx, c, *st); err != nil {
+			return err
+		}
 		return sr.semiSync.readPrimaryStatus(ctx, c, vars, st)
 	}
 	return sr.readReplicaStatus(ctx, c, vars, st)
@@ -80,9 +84,9 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 		}
 		st.Differs = sr.filters.missingRows()
 	}
-	r, unproven, err := sr.acks.observe(ctx, c)
-	st.UnprovenAcks = unproven
-	st.LostTransactions = sr.received.observe(st.RunID, r)
+	r, verdict, err := sr.acks.observe(ctx, c)
+	st.UnprovenAcks = verdict == acksUnproven
+	st.LostTransactions = verdict == acksLost
 	if err != nil || r == nil {
 		return err
 	}

@@ -206,9 +206,16 @@ func (ha *halter) stopReceiving(ctx context.Context, c *session) (database.Posit
 	}
 	ha.archive.markWALRead()
 	var st database.Status
-	_, err = ha.status.read(ctx, c, &st)
-	st.Offset = offset // without a partial record at the end of the WAL, which no other host can fetch
-	return st.PositionReport(), err
+	if _, err := ha.status.read(ctx, c, &st); err != nil {
+		return database.PositionReport{}, err
+	}
+	if st.Offset > offset && !st.UnprovenAcks {
+		if st.UnprovenAcks, err = ha.examineUnapplied(ctx, c, offset, st.Position); err != nil {
+			return database.PositionReport{}, err
+		}
+	}
+	st.Offset = offset // without the rest of the WAL, which no other host can fetch
+	return st.PositionReport(), nil
 }
 
 // connectFor connects to a halted server that is about to take on a history: another server's, or

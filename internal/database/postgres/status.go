@@ -22,6 +22,7 @@ type statusReader struct {
 	senders senderTracker
 	writes  writeStamp
 	commits commitStamp
+	acks    ackTracker
 }
 
 // statusQuery identifies the run of the server by its checkpointer. That process survives a
@@ -71,6 +72,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	if !st.Writable {
 		st.Replay = database.Replay{Received: st.Offset, Applied: end}
 		st.Unapplied = st.Offset - min(end, st.Offset)
+		st.UnprovenAcks = sr.data.lacksAcknowledged(st.Applied().Position)
 		st.Unready = exhaustedIDs(row[12])
 		if row[13] == "true" {
 			st.Withheld = applyDelayed.With(problem.None{})
@@ -81,6 +83,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 		st.WriteStamp = sr.writes.after(row[11], probes)
 		st.CommitStamp = sr.commits.read(ctx, c)
 		st.SyncGroup = parseStandbyNames(sr.opts.Self, st.Timeline, has["synchronous_standby_names"])
+		st.Committed = sr.acks.advance(*st, acknowledgedOffset(row[4], st.Timeline, st.SyncGroup))
 		st.PendingAcks = pendingAcks(row[4], st.SyncGroup, has["synchronous_commit"])
 		if st.PendingAcks != "" && pendingAcks(row[4], st.SyncGroup, "on") == "" { // they have stored everything
 			st.Stall = waitsForReplay.With(problem.None{})
@@ -124,16 +127,21 @@ func (sr *statusReader) readHalted(ctx context.Context, c *session) (now databas
 	if _, err := sr.read(ctx, c, &now); err != nil {
 		return now, w, err
 	}
-	row, err := c.values(ctx, 3,
-		`SELECT pg_last_wal_replay_lsn()::text, (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'), current_setting('wal_block_size')`)
+	now.Offset = now.Replay.Applied
+	w, err = sr.walOf(ctx, c, now.Timeline)
+	return now, w, err
+}
+
+// walOf returns the WAL of a timeline.
+func (sr *statusReader) walOf(ctx context.Context, c *session, timeline uint64) (wal, error) {
+	row, err := c.values(ctx, 2,
+		`SELECT (SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'), current_setting('wal_block_size')`)
 	if err != nil {
-		return now, w, err
+		return wal{}, err
 	}
-	now.Offset, err = parseLSN(row[0])
-	segment, err2 := parseSize(row[1])
-	page, err3 := parseSize(row[2])
-	w = wal{dir: sr.data.walDir(), timeline: now.Timeline, segment: segment, page: page}
-	return now, w, errors.Join(err, err2, err3)
+	segment, err := parseSize(row[0])
+	page, err2 := parseSize(row[1])
+	return wal{dir: sr.data.walDir(), timeline: timeline, segment: segment, page: page}, errors.Join(err, err2)
 }
 
 // SQL conditions about a replica.

@@ -3,16 +3,20 @@ package postgres
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/database/servertest"
 )
 
-// TestUnreadableRecord: the replicas have received a damaged record from a primary that is lost. The one
-// that does not take over has to follow the new primary, although its server only reads that record again and again.
+// TestUnreadableRecord: the replicas have acknowledged a damaged record of a primary that is lost. Confirmed
+// commits can follow it, so only an operator promotes one, also after a restart. The other one has to follow
+// the new primary, although its server only reads that record again and again.
 func TestUnreadableRecord(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 1)
@@ -23,12 +27,28 @@ func TestUnreadableRecord(t *testing.T) {
 	sendDamagedRecord(t, c)
 
 	c.Cut(0)
+	for _, when := range []string{"at first", "after a restart"} {
+		s := c.Hosts[1].Server
+		if report, err := s.HaltReplication(t.Context()); err != nil || !report.UnprovenAcks {
+			t.Fatalf("%s, it reports %+v, %v", when, report, err)
+		}
+		if err := s.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
 	c.Hosts[1].Start()
 	c.Hosts[2].Start()
+	if err := c.Try(1); err == nil || !strings.Contains(err.Error(), "acknowledged") {
+		t.Fatalf("the takeover without an operator ends with: %v", err)
+	}
+	c.Hosts[1].Runner.Order(rules.PromotionOrdered{Lost: []netip.Addr{c.Hosts[0].Addr, c.Hosts[2].Addr}})
 	c.Take(1)
 	rows = append(rows, c.Hosts[1].Confirmed(100, 5)...)
 	await(t, c.Hosts[2], "SELECT (count(*) = 10)::text FROM test.numbers")
 	c.Expect(2, rows, "SELECT string_agg(n::text, ',' ORDER BY n) FROM test.numbers")
+	if st, err := c.Hosts[2].Server.Poll(t.Context()); err != nil || st.UnprovenAcks {
+		t.Errorf("it has caught up; unproven: %v, %v", st.UnprovenAcks, err)
+	}
 }
 
 // TestRecordBecomesReadable: a replica that applies more after its restart has data that nobody has compared with the primary.

@@ -58,14 +58,67 @@ func (w wal) hasPage(begin uint64) bool {
 
 // pageAt returns the WAL offset in the header of the page that is at a file offset.
 func pageAt(file string, offset uint64) (uint64, error) {
-	f, err := datadir.Open(file)
+	header, err := readAt(file, offset, pageHeaderSize)
 	if err != nil {
 		return 0, err
 	}
+	return binary.NativeEndian.Uint64(header[pageOffsetAt:]), nil
+}
+
+// readAt returns bytes of a file.
+func readAt(file string, offset uint64, length int) ([]byte, error) {
+	f, err := datadir.Open(file)
+	if err != nil {
+		return nil, err
+	}
 	defer f.Close()
-	header := make([]byte, 16) // magic number and flags, timeline, offset
-	_, err = f.ReadAt(header, int64(offset))
-	return binary.NativeEndian.Uint64(header[8:]), err
+	data := make([]byte, length)
+	_, err = f.ReadAt(data, int64(offset))
+	return data, err
+}
+
+// The header of a page has a magic number, flags and the timeline, then its WAL offset, and how much is
+// left of a record that continues there. The first page of a segment has maxHeader bytes.
+const pageOffsetAt, remainderAt, pageHeaderSize = 8, 16, 24
+
+// afterHeader returns the first offset from one on that is not in the header of a page.
+func (w wal) afterHeader(offset uint64) uint64 {
+	switch {
+	case offset%w.segment == 0:
+		return offset + maxHeader
+	case offset%w.page == 0:
+		return offset + pageHeaderSize
+	}
+	return offset
+}
+
+// isTorn reports whether the WAL between two offsets is proven to be only the beginning of one record.
+// A record begins with its length. If it has several pages, the last one has to agree with that.
+func (w wal) isTorn(from, to uint64) (bool, error) {
+	at := w.afterHeader(from)
+	length, err := readAt(w.file(at), at%w.segment, 4)
+	if err != nil {
+		return false, err
+	}
+	left := uint64(binary.NativeEndian.Uint32(length))
+	lastPage := (to - 1) / w.page * w.page
+	for at < lastPage {
+		room := w.page - at%w.page
+		if left <= room {
+			return false, nil
+		}
+		left -= room
+		at = w.afterHeader(at + room)
+	}
+	if at+left <= to || from >= lastPage {
+		return at+left > to, nil
+	}
+	header, err := readAt(w.file(lastPage), lastPage%w.segment, pageHeaderSize)
+	if err != nil {
+		return false, err
+	}
+	isThatPage := binary.NativeEndian.Uint64(header[pageOffsetAt:]) == lastPage
+	return isThatPage && uint64(binary.NativeEndian.Uint32(header[remainderAt:])) == left, nil
 }
 
 // continues reports whether an incomplete record after end reaches into the next segment.

@@ -2,9 +2,9 @@ package rules
 
 import "net/netip"
 
-// This file is about replicas that acknowledge commits before they have synced them. After a power
-// failure, such a host has true data, but may lack the last commits that it has acknowledged: see
-// [database.Status.UnprovenAcks].
+// This file is about replicas that acknowledge commits before they have synced or read them. After a
+// power failure or damage, such a host has true data, but may lack the last commits that it has
+// acknowledged: see [database.Status.UnprovenAcks].
 
 // countsAsReport reports whether a host is one of the hosts that a takeover needs (rule 3, enough
 // reports). Unproven acknowledgements do no harm if the last primary has reported, because it synced

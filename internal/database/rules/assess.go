@@ -96,7 +96,7 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 		const why = "its data have gone back: they lack confirmed transactions that this host had"
 		return Assessment{Grade: Unproven, Why: why, Usable: true, HasGoneBack: true}
 	case server.UnprovenAcks: // last, because all other reasons weigh more
-		const why = "it may have lost commits that it had acknowledged and not synced, as in a power failure"
+		const why = "it may have lost commits that it had acknowledged, as in a power failure or with a damaged log"
 		return Assessment{Grade: Unproven, Why: why, Usable: true, OnlyAcksUnproven: true}
 	}
 	return intact

@@ -65,9 +65,9 @@
 //  25. Keep the last copy. A server with its data in memory is killed only if it hangs while another
 //     host is the primary and has its confirmed commits, or if it serves clients without the lease and
 //     does not obey. While it hangs or loads a copy, its host reports nothing, so a takeover waits.
-//  26. Stay above the floor. The primary keeps a confirmed position in the topology. No takeover goes
-//     below it, and a host that has fallen below it does not count, unless commits are given up.
-//     See [Floor].
+//  26. Stay above the floor. The primary keeps the position of its own confirmed commits in the
+//     topology, however late the replicas apply them. No takeover goes below it, and a host that has
+//     fallen below what it had applied does not count, unless commits are given up. See [Floor].
 //  27. Replaced data never return. Once an operator has replaced the data of the database, no earlier
 //     data count, and each host keeps its own aside when it copies. Only an operator who accepts a
 //     loss on a host that never followed chooses its data all the same. See replacement.go.

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -9,31 +10,41 @@ import (
 )
 
 // This file keeps a confirmed position with the arbiter, and holds takeovers to it (rule 26, stay
-// above the floor). A snapshot of a whole host sets its watermark back together with its data, so
-// only a witness on other hosts can show that.
+// above the floor). A snapshot of a whole host sets its watermark back together with its data, and a
+// replica has no watermark for what it has acknowledged and not applied. Only a witness on other hosts
+// can show such a loss. The floor trails by seconds, so it replaces no other proof.
 
 // floorInterval is the least time between two floors, and the least age of their position.
 const floorInterval = 2 * time.Second
 
-// Floor is a confirmed position in the topology. Earlier releases drop it whenever they store a
-// topology, so it never outlives one of their promotions.
+// Floor is how far commits were confirmed, in the topology. A release that does not know one of its
+// fields drops that field whenever it stores a topology, so it never outlives such a promotion.
 //
-// It has no GTID set, which can outgrow the value of the lease. The offset is enough, because the
+// It has no GTID set, which can outgrow the value of the lease. The offset is enough, because each
 // position is one that the primary had: data with all of its transactions have at least its offset.
 type Floor struct {
+	// Position is confirmed, and enough replicas have applied it.
 	Position database.Position `json:"at"`
-	// Holders has a bit for each of Topology.DataHosts that is known to have reached the position.
+	// Holders has a bit for each of Topology.DataHosts that is known to have reached Position.
 	Holders uint64 `json:"by,omitempty"`
+	// Unapplied is a later confirmed position while the replicas apply late, and otherwise zero.
+	Unapplied database.Position `json:"unapplied,omitzero"`
 }
 
-// isReachedBy reports whether a history goes as far as the floor, or no longer remembers its
-// timeline. Every history reaches the zero floor.
-func (f Floor) isReachedBy(h database.History) bool {
+// top returns the highest confirmed position.
+func (f Floor) top() database.Position { return cmp.Or(f.Unapplied, f.Position) }
+
+// isReachedBy reports whether a history has all commits that the floor knows to be confirmed.
+func (f Floor) isReachedBy(h database.History) bool { return reaches(h, f.top()) }
+
+// reaches reports whether a history goes as far as a position, or no longer remembers its timeline.
+// Every history reaches the zero position.
+func reaches(h database.History, p database.Position) bool {
 	remembersFrom := h.Timeline
 	if len(h.Forks) > 0 {
 		remembersFrom = h.Forks[0].Timeline
 	}
-	return f == Floor{} || f.Position.Timeline < remembersFrom || f.Position.ContinuedBy(h)
+	return p == database.Position{} || p.Timeline < remembersFrom || p.ContinuedBy(h)
 }
 
 // holderBit returns the bit of a host in Floor.Holders, or 0 if it is no data host.
@@ -50,6 +61,8 @@ type FloorState struct {
 	// while clients write nothing.
 	Next      database.History
 	SampledAt time.Time
+	// Awaited is an earlier Floor.Unapplied. Replicas that stay behind reach it, and never the latest one.
+	Awaited database.Position
 	// WriteStamp is that field of the status at SampledAt. StampChanged reports that the sample
 	// before had another one.
 	WriteStamp   string
@@ -61,7 +74,7 @@ type FloorState struct {
 // floor returns the floor of the lease, or zero if commits below it may have been given up.
 func (s *step) floor() Floor {
 	t := s.Lease.Topology
-	isGivenUp := t.Floor.Position.Timeline < s.Data.Watermark.Lineage.Loss
+	isGivenUp := t.Floor.top().Timeline < s.Data.Watermark.Lineage.Loss
 	if isGivenUp || len(t.SyncGroups) == 0 {
 		return Floor{}
 	}
@@ -78,6 +91,9 @@ func (s *step) raiseFloor() {
 		s.Lease.Topology.Floor = floor // each later topology has it, whatever becomes of this write
 		state.StoreID = s.nextTaskID()
 		s.emit(StoreFloor{TaskID: state.StoreID, Topology: s.Lease.Topology})
+	}
+	if state.Awaited.Compare(s.floor().Position) <= 0 {
+		state.Awaited = s.floor().Unapplied
 	}
 	s.sampleFloor()
 }
@@ -104,22 +120,38 @@ func (s *step) hasProbedDiskSince(since time.Time) bool {
 	return disk.ProbedAt.After(since) && !s.Process.ProbingDisk && disk.FailureScore == 0
 }
 
-// nextFloor returns the floor at the confirmed sample, with the hosts that are known to have it.
+// nextFloor returns the floor at the confirmed sample, with the hosts that are known to have applied it.
 func (s *step) nextFloor() Floor {
-	t, floor := s.Lease.Topology, s.floor()
-	if next := s.AsPrimary.Floor.Next.Position; next.Compare(floor.Position) > 0 {
-		floor = Floor{Position: next}
+	floor, state := s.floor(), s.AsPrimary.Floor
+	top := floor.top()
+	if state.Next.Position.Compare(top) > 0 {
+		top = state.Next.Position
 	}
-	if floor == (Floor{}) {
-		return floor
+	for _, p := range []database.Position{state.Awaited, top} {
+		isApplied := len(s.replicasAt(p)) >= s.Lease.Topology.newest().Acks
+		if isApplied && p.Compare(floor.Position) > 0 {
+			floor = Floor{Position: p}
+		}
 	}
-	floor.Holders |= t.holderBit(s.cfg.Self)
-	for _, p := range s.AsPrimary.Progress {
-		if floor.isReachedBy(p.History) {
-			floor.Holders |= t.holderBit(p.Host)
+	if top != floor.Position {
+		floor.Unapplied = top
+	}
+	if floor.Position != (database.Position{}) {
+		for _, host := range append(s.replicasAt(floor.Position), s.cfg.Self) {
+			floor.Holders |= s.Lease.Topology.holderBit(host)
 		}
 	}
 	return floor
+}
+
+// replicasAt returns the replicas of the sync group that are known to have applied a position.
+func (s *step) replicasAt(p database.Position) (hosts []netip.Addr) {
+	for _, replica := range s.AsPrimary.Progress {
+		if reaches(replica.History, p) {
+			hosts = append(hosts, replica.Host)
+		}
+	}
+	return hosts
 }
 
 // sampleFloor chooses the position of the next floor. After the last write of a client it takes one
@@ -147,7 +179,7 @@ func (s *step) floorStored(err error) {
 // does. Any other host below the floor may only be behind.
 func (s *step) hasFallenBelowFloor(host netip.Addr, halted database.History) bool {
 	floor := s.floor()
-	return floor.Holders&s.Lease.Topology.holderBit(host) != 0 && !floor.isReachedBy(halted)
+	return floor.Holders&s.Lease.Topology.holderBit(host) != 0 && !reaches(halted, floor.Position)
 }
 
 // noticeOwnSetBack records that the local data have gone back, until they catch up with a primary. A

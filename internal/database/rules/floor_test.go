@@ -197,6 +197,61 @@ func TestFloorIsConfirmed(t *testing.T) {
 	}
 }
 
+// commit lets seconds pass in which clients get their commits confirmed, and returns the last floor.
+func (p *floorPrimary) commit(seconds int) Floor {
+	for range seconds {
+		p.status.Committed = p.status.History
+		p.run(1, 10)
+	}
+	return p.Lease.Topology.Floor
+}
+
+func TestFloorComesFromOwnCommits(t *testing.T) {
+	p := newFloorPrimary(t, three)
+	p.acknowledged = 100
+	p.run(6, 0)
+	got := p.commit(10)
+	if got.Position != positionOf(3, 100) || got.Holders != 0b011 || got.Unapplied.Offset < 160 {
+		t.Errorf("the primary has committed up to 190, a replica has applied 100, and the floor is %+v", got)
+	}
+	t.Log("the replica stays 5 s behind")
+	for range 20 {
+		p.acknowledged = p.status.Offset - 50
+		got = p.commit(1)
+	}
+	if got.Position.Offset < 250 || got.Position.Offset > p.acknowledged || got.Holders != 0b011 {
+		t.Errorf("the replica has applied %d, and the floor is %+v", p.acknowledged, got)
+	}
+	t.Log("it catches up")
+	p.acknowledged = p.status.Offset
+	p.run(6, 0)
+	if got, want := p.Lease.Topology.Floor, (Floor{Position: p.status.Position, Holders: 0b011}); got != want {
+		t.Errorf("the floor is %+v, want %+v", got, want)
+	}
+}
+
+// A client can end the wait of its commit. The next takeover must not wait for that transaction.
+func TestCommitsWithoutReplicasRaiseNoFloor(t *testing.T) {
+	p := newFloorPrimary(t, three)
+	p.at.Silent = three.Without(addrOf(0))
+	p.status.Committed = p.status.History
+	p.play(Polled{p.status})
+	if got := p.Data.Watermark.Confirmed; got.Offset != 0 {
+		t.Errorf("the replicas are away, and %v counts as confirmed", got.Position)
+	}
+}
+
+// Replicas that had not applied the top of the floor are only behind, but one of them has to reach it.
+func TestTakeoverReachesUnappliedCommits(t *testing.T) {
+	topology := flooredTopology(0, 1, 2)
+	topology.Floor.Position, topology.Floor.Unapplied = positionOf(3, 90), positionOf(3, 150)
+	for offset, want := range map[uint64]TaskKind{149: NoTask, 150: Fetching} {
+		if n := takingWithFloor(t, Take{Topology: topology}, offset); n.Task.Kind != want || len(n.Wait.SetBack) > 0 {
+			t.Errorf("with a report of %d: task %d, want %d; %s", offset, n.Task.Kind, want, n.Wait.Why)
+		}
+	}
+}
+
 func TestFloorOfALonePrimaryIsOnItsDisk(t *testing.T) {
 	p := newFloorPrimary(t, database.SyncGroup{Hosts: []netip.Addr{addrOf(0)}})
 	p.diskHangs = true

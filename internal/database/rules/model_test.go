@@ -120,6 +120,7 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		World: serverWorld{m}, Flaw: flaw,
 		Product: modelserver.Product{GTIDs: m.sets, Volatile: m.volatile, KeepsMemory: m.hanging, HidesRestore: seed >= withWatermarks, UnsyncedAcks: seed&withUnsyncedAcks != 0},
 	}
+	m.servers.Product.ReportsCommitted = seed&withLateApply != 0
 	for i := range n {
 		m.servers.Servers = append(m.servers.Servers, &m.hosts[i].Server)
 	}
@@ -242,6 +243,8 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		switch i, what := m.r.IntN(n), m.r.IntN(12); {
 		case seed&withReplacements != 0 && m.chance(150):
 			m.restoreAndReplace(i)
+		case seed&withLateApply != 0 && m.chance(200):
+			m.applyLate()
 		case m.floors && m.chance(20):
 			m.restoreSnapshot(i)
 		case m.floors && m.chance(150):

@@ -220,6 +220,7 @@ func (m *model) giveUpLostHosts(i int) {
 	// With lost hosts, commits wait for no replica although the rule is strict.
 	acceptsLoss := m.rule.Strict || m.servers.LastID%2 == 0 || slices.ContainsFunc(missing, isUnproved)
 	switch {
+	case !acceptsLoss && m.hasForgottenAllCommits(i): // the operator chooses a host that has them
 	case !acceptsLoss:
 		if !slices.Equal(lost, h.step.Orders.Promotion.Lost) {
 			m.promoteHost(i, lost)
@@ -237,6 +238,19 @@ func (m *model) isForgotten(i int, known Lineage) bool {
 	h := &m.hosts[i]
 	own := h.Log.History(h.Log.Len)
 	return h.isComplete() && len(known.Promotions) == maxPromotions && own.Timeline <= known.Forgotten && !known.has(own)
+}
+
+// hasForgottenAllCommits reports whether only hosts that a host has forgotten have all confirmed transactions.
+func (m *model) hasForgottenAllCommits(i int) (isForgotten bool) {
+	for j := range m.n {
+		if m.hosts[j].isComplete() && m.confirmedOn(j) == m.truth.Len {
+			isForgotten = j != i && m.isForgotten(j, m.hosts[i].step.Data.Watermark.Lineage)
+			if !isForgotten {
+				return false
+			}
+		}
+	}
+	return isForgotten
 }
 
 // checkOrders fails if an order has outlived the takeover for which it was given.

@@ -27,6 +27,53 @@ func (m *model) workUndisturbed() {
 	m.fault = usual
 }
 
+// applyLate lets clients commit while no replica applies anything. If the cluster is otherwise whole,
+// all disks then fail and are mounted again: the replicas lose what they have not synced, and no
+// driver notices it. Commits of the last seconds would be a limit of the floor, so there are none.
+func (m *model) applyLate() {
+	m.workUndisturbed()
+	wasWhole := m.isWhole()
+	for i := range m.n {
+		m.hosts[i].AppliesLate = true
+	}
+	for i := range m.n {
+		m.write(i)
+	}
+	m.workUndisturbed()
+	m.workUndisturbed()
+	if m.servers.Product.UnsyncedAcks && wasWhole && m.isWhole() {
+		m.mountDisksAgain()
+	}
+	for i := range m.n {
+		m.hosts[i].AppliesLate = false
+	}
+}
+
+// isWhole reports whether commits wait for replicas, and all hosts work and reach each other.
+func (m *model) isWhole() bool {
+	isDisturbed := func(h simHost) bool { return h.state != running || h.paused || h.Errant > 0 }
+	isConnected := m.cut == [maxHosts][maxHosts]bool{} && m.away == [maxHosts]bool{} && m.silentUntil.IsZero()
+	keepsFloor := m.rule.Synchronous > 0 && m.topology.Timeline >= m.topology.Lineage.Loss
+	return keepsFloor && isConnected && !m.paused && !slices.ContainsFunc(m.hosts[:m.n], isDisturbed) && m.settled()
+}
+
+// mountDisksAgain ends all hosts. The primary's host returns last.
+func (m *model) mountDisksAgain() {
+	m.logf("all disks are mounted again, with the floor %+v", m.topology.Floor)
+	primary := m.holder
+	for i := range m.n {
+		h := &m.hosts[i]
+		applied := h.Applied
+		h.acknowledged = h.Log.Len
+		m.losePower(i)
+		if i != primary {
+			h.Log.Len = applied
+			h.UnprovenAcks = false
+			h.state = running
+		}
+	}
+}
+
 // restoreSnapshot sets a host back as a whole, with its watermark, to a time before the floor. The
 // primary often loses its power in the same moment. A newer snapshot is a limit of the promise.
 func (m *model) restoreSnapshot(i int) {
@@ -35,7 +82,7 @@ func (m *model) restoreSnapshot(i int) {
 		return
 	}
 	length := 1 + m.r.IntN(h.Log.Len)
-	if t.Floor.isReachedBy(m.servers.History(i, length)) {
+	if reaches(m.servers.History(i, length), t.Floor.Position) {
 		return
 	}
 	m.losePower(i)
@@ -66,7 +113,7 @@ func (m *model) stream(i int) {
 func (m *model) hasPassedFloorUnnoticed(i int) bool {
 	h := &m.hosts[i]
 	isBehind := h.isSnapshot && h.Log.Len < h.had
-	return isBehind && !h.step.Data.Watermark.IsSetBack && m.topology.Floor.isReachedBy(m.servers.History(i, h.Log.Len))
+	return isBehind && !h.step.Data.Watermark.IsSetBack && reaches(m.servers.History(i, h.Log.Len), m.topology.Floor.Position)
 }
 
 // staysHolder reports whether the floor names a host, and no write that is under way can end that.
@@ -83,13 +130,14 @@ func (m *model) staysHolder(i int) bool {
 // be on so many hosts of some sync group that one of them reports. Hosts with lost data never count.
 func (m *model) checkFloor() {
 	t := m.topology
-	if !m.floors || m.volatile || len(t.SyncGroups) == 0 || t.Floor.Position.Timeline < t.Lineage.Loss {
+	if !m.floors || m.volatile || len(t.SyncGroups) == 0 || t.Floor.top().Timeline < t.Lineage.Loss {
 		return
 	}
 	isBelow := func(host netip.Addr) bool {
 		i := modelserver.HostOf(host)
 		h := &m.hosts[i]
-		return h.isComplete() && !t.Floor.isReachedBy(m.servers.History(i, h.Log.Len))
+		hasLostAcks := h.UnprovenAcks || h.Log.Len < h.acknowledged
+		return h.isComplete() && !hasLostAcks && !t.Floor.isReachedBy(m.servers.History(i, h.Log.Len))
 	}
 	if t.awaitedHosts(isBelow) == nil {
 		m.fail("the floor %+v is higher than what a takeover is sure to find", t.Floor)
@@ -109,6 +157,15 @@ func TestModelWithFloors(t *testing.T) {
 	for _, kind := range []uint64{withWatermarks, withPauses + withLag, withSets, withVolatile,
 		withSets + withUnsyncedAcks, withPauses + withCopies, withPauses + withObedientDuty} {
 		if seed, what := play(t, kind+withFloors+skipped, n, ""); what != "" {
+			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
+		}
+	}
+}
+
+func TestModelWithLateApply(t *testing.T) {
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 100, 3000))), skippedHistories(t)
+	for _, kind := range []uint64{withWatermarks, withSets + withUnsyncedAcks, withPauses + withUnsyncedAcks + withObedientDuty} {
+		if seed, what := play(t, kind+withFloors+withLateApply+skipped, n, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}
 	}

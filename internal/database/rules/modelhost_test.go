@@ -21,6 +21,7 @@ type simHost struct {
 	watermark Watermark        // what its daemon has stored
 	had       int              // the length of its log before it was set back
 
+	acknowledged  int  // see mountDisksAgain
 	isSnapshot    bool // see restoreSnapshot
 	mustKeepAside bool // see noteReplacement
 	hadSuccessor  bool // see noteSuccessors

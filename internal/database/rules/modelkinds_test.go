@@ -30,9 +30,13 @@ const withUnsyncedAcks = 1 << 26
 // as a whole.
 const withFloors = 1 << 24
 
+// withLateApply is added to withFloors: primaries report their own commits, replicas apply late, and
+// lose what they have not applied without noticing it.
+const withLateApply = 1 << 23
+
 // skippedHistories returns where a test begins in each kind of history. It stays below the lowest
 // bit that chooses a kind. Otherwise a random seed would add that kind to all histories of a run.
-func skippedHistories(t *testing.T) uint64 { return (needs.Seed(t) - 1) % (withFloors / 2) }
+func skippedHistories(t *testing.T) uint64 { return (needs.Seed(t) - 1) % (withLateApply / 2) }
 
 // products is what the seed has chosen.
 type products struct{ pauses, sets, volatile, restarts, lagging, hanging, obedient bool }

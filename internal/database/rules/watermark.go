@@ -6,8 +6,9 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file keeps the watermark of this host up to date. Each replica sends its progress to the
-// primary, which responds with the commit point: how far transactions are confirmed.
+// This file keeps the watermark of this host up to date. The primary knows the commit point, which is
+// how far transactions are confirmed, from its own commits and from the progress of its replicas. It
+// responds to each report of progress with that point.
 
 // Watermark is what a host stores about its data, on the disk of the daemon. It shows whether the
 // data have gone back. Nothing waits for that write, so the stored value can be a few seconds old.
@@ -174,8 +175,8 @@ func (s *step) commitPointReceived(ev CommitPointReceived) {
 	}
 }
 
-// advanceCommitPoint treats as confirmed what the primary and enough replicas of its sync group
-// have. A commit waits for the same condition.
+// advanceCommitPoint treats as confirmed what the primary has committed, and what enough replicas of
+// its sync group have applied.
 func (s *step) advanceCommitPoint() {
 	t := s.Lease.Topology
 	group := t.newest()
@@ -188,11 +189,22 @@ func (s *step) advanceCommitPoint() {
 	if group.Acks == 0 {
 		s.raiseConfirmed(s.Server.CrashSafe())
 	}
+	if s.commitsReachReplicas(group) {
+		s.raiseConfirmed(s.Server.Committed)
+	}
 	for _, p := range s.AsPrimary.Progress {
 		if s.AsPrimary.replicasWith(p.History) >= group.Acks {
 			s.raiseConfirmed(p.History)
 		}
 	}
+}
+
+// commitsReachReplicas reports whether the end of a commit shows that a sync group has it. The commit
+// of a promotion waits for no replica, and a client can cancel the wait for a replica that is away.
+func (s *step) commitsReachReplicas(group database.SyncGroup) bool {
+	isAway := func(host netip.Addr) bool { return !s.isStreaming(host) }
+	streaming := without(group.Without(s.cfg.Self), isAway)
+	return s.AsPrimary.CommitTested && len(streaming) >= group.Acks
 }
 
 // replicasWith returns how many replicas have reported all transactions of a history.
