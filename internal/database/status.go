@@ -95,6 +95,9 @@ type Status struct {
 	// A driver need only report it once. The rules keep it until the data are replaced or promoted,
 	// and keep the host from takeovers, sync groups and readers. So a suspicion or a lag is no finding.
 	Differs problem.Faults
+	// Unlogged reports that a server accepts writes without its log. It confirms commits that reach no
+	// replica and that no position shows. It is not Up then.
+	Unlogged bool
 	// LostTransactions reports that a replica has lost transactions that its watermark may not cover,
 	// such as those that it had not applied yet.
 	LostTransactions bool

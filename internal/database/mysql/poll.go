@@ -112,6 +112,7 @@ func (p *poller) queryServer(ctx context.Context, st database.Status) (database.
 		}
 		if isWrongLog(err) { // it has no position until HaltReplication has restarted it
 			st.Unready = problem.FirstOf(st.Unready, problem.FaultsIn(err))
+			st.Unlogged = unlogged.In(problem.FaultsIn(err))
 			return st, nil
 		}
 		p.closeConn()

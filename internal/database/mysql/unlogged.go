@@ -9,8 +9,8 @@ import (
 )
 
 // unloggedWrites remembers that the server was writable without its binary log. Such writes have no
-// GTID, so no later comparison finds them. It only warns: nobody knows whether a client has written,
-// and the data can be the best that are left.
+// GTID, so no later comparison finds them. The marker only warns. What keeps the rows of a primary is
+// [database.Status.Unlogged].
 type unloggedWrites struct {
 	opts *Options
 	dir  *datadir.Dir

@@ -6,9 +6,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/testkit/needs"
 )
 
 // TestUnloggedWrites: a primary of MariaDB goes on without its binary log. No GTID shows what it commits then.
@@ -27,17 +29,7 @@ func TestUnloggedWrites(t *testing.T) {
 		}
 	}
 	expect("with the log", false)
-	var number int
-	if _, err := fmt.Sscanf(s.must(t, "SHOW MASTER STATUS"), "log.%d", &number); err != nil {
-		t.Fatal(err)
-	}
-	next := filepath.Join(s.DataDir, fmt.Sprintf("log.%06d", number+1))
-	if err := os.Mkdir(next, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.SQL(t.Context(), "FLUSH BINARY LOGS"); err == nil {
-		t.Fatal("the log has another file")
-	}
+	next := breakBinlog(t, s)
 	expect("without the log", true)
 	s.Reconcile(t.Context())
 	s.binlog.unlogged.unsaved.Store(false) // the daemon restarts
@@ -52,4 +44,44 @@ func TestUnloggedWrites(t *testing.T) {
 	}
 	s.copier.forgetData()
 	expect("after a copy", false)
+}
+
+// breakBinlog makes MariaDB go on without its binary log. It returns the directory that is in the way.
+func breakBinlog(t *testing.T, s testServer) (next string) {
+	t.Helper()
+	var number int
+	if _, err := fmt.Sscanf(s.must(t, "SHOW MASTER STATUS"), "log.%d", &number); err != nil {
+		t.Fatal(err)
+	}
+	next = filepath.Join(s.DataDir, fmt.Sprintf("log.%06d", number+1))
+	if err := os.Mkdir(next, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.SQL(t.Context(), "FLUSH BINARY LOGS"); err == nil {
+		t.Fatal("the log has another file")
+	}
+	return next
+}
+
+// TestUnloggedCommitsAreKept: no replica takes over without the rows that its primary has confirmed
+// without a binary log. That primary starts again, and the replica copies them.
+func TestUnloggedCommitsAreKept(t *testing.T) {
+	if !isMariaDB(*program) {
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL ends itself
+	}
+	p := newPowerTest(t)
+	p.write(5)
+	p.awaitRows()
+	s := p.primary.Server.(testServer)
+	s.poller.withLastPoll(func(*session, database.Status) { // between two polls
+		p.check(os.Remove(breakBinlog(t, s)))
+		p.write(1)
+	})
+	await(t, "the primary has stepped down", func() bool { return !p.primary.Runner.State().HoldsLease() })
+	if err := p.replica.Try(1); err == nil || !strings.Contains(err.Error(), "other rows under the same GTIDs") {
+		t.Fatalf("the takeover of the replica ends with: %v", err)
+	}
+	p.primary.Take(0)
+	p.awaitRows()
+	p.primary.AwaitSettled(0)
 }

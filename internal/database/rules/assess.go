@@ -76,7 +76,7 @@ func Assess(server database.Status, systemID string, w Watermark, synchronous in
 	case finding.Any():
 		return differing(finding.Reasons())
 	case w.ReusedGTIDs == reusedSinceLeftOut:
-		return differing("the primary has other rows under the same GTIDs: its log was reset, or an operator has promoted differing data")
+		return differing("the primary has other rows under the same GTIDs: its log was reset or switched off, or an operator has promoted differing data")
 	case !w.Lineage.isZero() && !w.Lineage.has(server.History):
 		return unusable("its data are older than all promotions that the arbiter remembers")
 	case synchronous == 0:

@@ -71,8 +71,9 @@
 //  27. Replaced data never return. Once an operator has replaced the data of the database, no earlier
 //     data count, and each host keeps its own aside when it copies. Only an operator who accepts a
 //     loss on a host that never followed chooses its data all the same. See replacement.go.
-//  28. Reused GTIDs need a copy. A replica whose primary has gone back on its own timeline, or was
-//     promoted with differing rows, trusts no later comparison with it. See reused.go.
+//  28. Reused GTIDs need a copy. A replica whose primary has gone back on its own timeline, has run
+//     without its log, or was promoted with differing rows, trusts no later comparison with it. See
+//     reused.go and unlogged.go.
 //  29. Differing data do not count. A host whose rows are known to differ from the primary's does not
 //     take over, leaves the sync group, and serves neither readers nor other hosts. Only a copy or an
 //     accepted loss ends that. The last primary is the reference. See findings.go.

@@ -47,6 +47,8 @@ func (s State) Health() error {
 		return s.Server.NoCopy()
 	case s.Phase == Primary && s.hangs(): // no other host could take over, see leadWhileHanging
 		return nil
+	case s.Phase == Primary && s.Server.Unlogged: // it needs the lease for recordUnlogged, and then steps down
+		return ErrMayBeBusy
 	case !s.Server.Up:
 		return s.downError()
 	case s.WantsReplacement():

@@ -65,6 +65,8 @@ func (s *step) lead() {
 	case s.isStopDue():
 		s.stop()
 	case !s.isIdle() || !s.isRetryDue():
+	case s.hasUnrecordedUnlogged():
+		s.recordUnlogged()
 	case failure != nil:
 		s.Process.PrimaryFault = cmp.Or(problem.FaultsIn(failure).Reasons(), failure.Error())
 		s.assumeServerDown()

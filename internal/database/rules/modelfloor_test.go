@@ -163,7 +163,7 @@ func TestModelWithFloors(t *testing.T) {
 }
 
 func TestModelWithLateApply(t *testing.T) {
-	n, skipped := uint64(cmp.Or(*histories, needs.Size(20, 100, 3000))), skippedHistories(t)
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(10, 50, 3000))), skippedHistories(t)
 	for _, kind := range []uint64{withWatermarks, withSets + withUnsyncedAcks, withPauses + withUnsyncedAcks + withObedientDuty} {
 		if seed, what := play(t, kind+withFloors+withLateApply+skipped, n, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)

@@ -258,6 +258,8 @@ type PrimaryState struct {
 	SyncFault          problem.Faults
 	// CommitTested reports that a first commit was confirmed since the promotion, or waits because of strict.
 	CommitTested bool
+	// UnloggedRecorded reports that recordUnlogged has made its attempt.
+	UnloggedRecorded bool
 	// UnconfirmedSince is the time of the promotion until commits are confirmed, and then zero. It is
 	// only for reports.
 	UnconfirmedSince time.Time
