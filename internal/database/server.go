@@ -19,7 +19,7 @@ import (
 type Server interface {
 	// Poll returns the status, and changes neither the server nor a file. An error means that the
 	// server runs and does not respond, or that it cannot be used at all. The status then has what is
-	// known without the server.
+	// known without the server. If its Presence proves a process, the rules do not take the server for down.
 	Poll(ctx context.Context) (Status, error)
 	// Reconcile updates what the daemon owns in the server, based on the last poll: its accounts, its
 	// marked lines in configuration files, its copies of slots. It never stops the server, see

@@ -68,7 +68,7 @@ type Status struct {
 	// Port is the TCP port that a running server reports, or 0. It is only for operators.
 	Port uint16
 	Up   bool
-	// Presence is what is proved about the process of a server that is not Up. It is only for operators.
+	// Presence is what is proved about the process of a server that is not Up.
 	Presence Presence
 	// RunID changes with each start of the server, also when it restarts by itself after a crash.
 	// It is "" if the server is down, or if the product has no such ID.
@@ -136,7 +136,7 @@ type Status struct {
 	ShutsDown string
 	Clients   Clients
 	// PendingAcks is set while commits of a primary wait, and changes with each one that is confirmed.
-	// They wait for replicas, unless Stall names something else. Both are only for operators.
+	// They wait for replicas, unless Stall names something else.
 	PendingAcks string
 	Stall       problem.Faults
 	// Unsent is why a primary sends nothing to connected replicas, if the cause is on the primary.
@@ -175,6 +175,9 @@ type RestartReason string
 // Replay is how far a replica has received the log of its primary, and how far it has applied it.
 // It is zero if the server does not report that, or applies everything as it arrives.
 type Replay struct{ Received, Applied uint64 }
+
+// IsPresentButNotUp reports whether the server has a process, and has not answered.
+func (s Status) IsPresentButNotUp() bool { return !s.Up && s.Presence == Present }
 
 // Applied returns how far a replica has applied its log.
 func (s Status) Applied() History {
@@ -270,6 +273,10 @@ type Source struct {
 	// IsLockedOut reports that the host cannot follow or copy, because its primary has no free
 	// connection. Earlier releases do not send it.
 	IsLockedOut bool `json:"LockedOut,omitempty"`
+	// CannotReport reports that the server is not up, or that its data do not count for a takeover.
+	// Received is that of [Status.Replay]. Earlier releases send neither.
+	CannotReport bool   `json:"CannotReport,omitempty"`
+	Received     uint64 `json:"Received,omitempty"`
 	// SyncReplicas are the replicas in the sync groups of a primary. A takeover waits for their
 	// reports.
 	SyncReplicas []netip.Addr `json:"Counted,omitempty"`

@@ -298,6 +298,7 @@ func (c *Core) allParts() []part {
 		{in: looks, run: c.WatchStates, reload: always(func(*config.Config) { c.Look.Set() })},
 		{in: looks, run: c.WatchLinks},
 		{in: looks, run: c.FollowChecks},
+		{in: looks, run: c.CarryOutOrders},
 		{in: looks, run: c.observer.Run, reload: always(c.observer.Apply), problems: c.observer.Problems},
 		{in: serves, run: c.tester.Run, reload: always(c.tester.Apply)},
 		{in: serves, run: c.WatchMachine, reload: always(func(*config.Config) { c.Changed.Set() })},

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -66,6 +67,7 @@ func (o *operator) attend(t *testing.T, d *databases) {
 		t.Fatalf("a rule has failed, and the second line keeps the rows:\n%s", text)
 	}
 	d.killLastCopy(t, text)
+	d.killUnseenPrimary(t, text)
 	before := o.named
 	o.named = map[advice]time.Time{}
 	for _, m := range advices.FindAllStringSubmatch(text, -1) {
@@ -98,6 +100,17 @@ func (o *operator) attend(t *testing.T, d *databases) {
 		}
 		o.begin()
 		return
+	}
+}
+
+// killUnseenPrimary ends a primary that hangs for good, if the text of mrkmctl why says that the daemon leaves it running.
+func (d *databases) killUnseenPrimary(t *testing.T, why string) {
+	t.Helper()
+	isReported := strings.Contains(strings.Join(strings.Fields(why), " "), "cannot look at the primary of db")
+	if primary := d.observer.holder(); isReported && primary != nil {
+		d.note(t, "the operator reads:\n%s\nand kills the server of %s", why, primary.name)
+		kill(d.serverOf(primary).processes(), syscall.SIGKILL)
+		d.countCommand("kill")
 	}
 }
 

@@ -37,6 +37,7 @@ const (
 	repairSoon   = "Repair it soon: it may stop clients now, or at the next restart or takeover."
 	notKilled    = "The daemon kills it only when another host is the primary."
 	silenceMoves = "If it stays silent, a host that is ready takes over by itself."
+	staysUnseen  = "The daemon stops the server only when another host can take over. If the server does not recover, restart it yourself, or kill it."
 	othersFirst  = "Until it has caught up, any host that is ready goes first, and a takeover can wait for it."
 	repairInTime = "Repair it before the next takeover."
 )
@@ -113,6 +114,12 @@ var (
 		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second, FromLastGood: true, EndsLate: true,
 		Title:  "the primary of {alias} on {host} does not answer the daemon",
 		Remedy: "Look at the load and the disks of {host}, and into the log of the server. " + silenceMoves, Besides: silenceMoves,
+	})
+	unseen = Define[problem.AliasDetail](problem.Row{
+		Code: "primary-unseen", Severity: problem.Warning, Clients: problem.SomeClients,
+		Explains: []problem.Code{unexamined.Code, silent.Code},
+		Title:    "the daemon on {host} cannot look at the primary of {alias}, and leaves it running", Reason: "{detail}",
+		Remedy: "Test whether clients are served, and look at the disks of {host} and into the log of the server. " + staysUnseen, Besides: staysUnseen,
 	})
 	lax = Define[problem.AliasDetail](problem.Row{
 		Code: "not-strict", Severity: problem.Warning, After: problem.OnlyCopy.After,
@@ -339,6 +346,8 @@ func (h Host) roleProblems(alias string) List {
 	switch {
 	case d.Hangs:
 		return List{hangs.With(detail(d.Why)).Because(d.Faults.Why)}
+	case d.Unseen:
+		return List{d.unseenProblem(alias)}
 	case d.Role == RoleUnusable:
 		return List{unusable.With(detail(d.Why)).Because(d.Faults.Why)}
 	case d.Role == RoleUnknown && d.Unread:
@@ -377,6 +386,15 @@ func (h Host) roleProblems(alias string) List {
 		return d.replicaProblems(alias)
 	}
 	return nil
+}
+
+// unseenProblem harms all clients if the server hangs. One that only refuses the daemon may serve them.
+func (d Summary) unseenProblem(alias string) problem.Problem {
+	p := unseen.With(detailOf(alias)(d.Why)).Because(d.Faults.Why)
+	if d.TimesOut {
+		p.Clients = problem.AllClients
+	}
+	return p
 }
 
 // applyProblem returns the problem of a server whose withheld transactions a takeover needs.

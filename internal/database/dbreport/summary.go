@@ -97,6 +97,10 @@ type Summary struct {
 	Down bool `json:"down,omitempty"`
 	// Hangs reports that the server hangs, and that the daemon has not killed it. Why has the reason.
 	Hangs bool `json:"hangs,omitempty"`
+	// Unseen reports that the daemon cannot look at its primary, and leaves it running. Why has the reason.
+	// TimesOut reports that the server does not refuse the daemon, but gives no answer.
+	Unseen   bool `json:"unseen,omitempty"`
+	TimesOut bool `json:"times_out,omitempty"`
 	// BestEffort is the setting because of which the promise does not cover the server.
 	BestEffort string `json:"best_effort,omitempty"`
 	// Behind reports that the reason in Unready ends when the replica has caught up.
@@ -212,4 +216,9 @@ func (d Summary) Awaited(own netip.Addr) (hosts []netip.Addr, between string) {
 		return d.Unheard, " and "
 	}
 	return slices.DeleteFunc(slices.Clone(d.Missing), func(h netip.Addr) bool { return h == own }), " or "
+}
+
+// IsSilentPrimary reports whether the host is the primary, and the polls of its server fail.
+func (d Summary) IsSilentPrimary() bool {
+	return d.Role == RolePrimary && (d.Unseen || !d.SilentSince.IsZero())
 }

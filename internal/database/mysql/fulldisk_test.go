@@ -9,8 +9,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
@@ -70,4 +72,43 @@ func TestDiskWasFull(t *testing.T) {
 			return p.Harm() == problem.AllClients && sleepsAfterFullDisk.In(p.Faults)
 		})
 	})
+}
+
+// TestFullDiskOfOnlyReplica: the replica stays connected, and waits for room. Commits go on without it, and
+// it has all of them in the end.
+func TestFullDiskOfOnlyReplica(t *testing.T) {
+	t.Parallel()
+	needs.Root(t)
+	needs.Program(t, *program, "mariadb-server")
+	const size = 8 << 20 // of the disk
+	var disk string
+	c := servertest.New(t, 2, 1, func(p servertest.Location) servertest.Server {
+		disk = filepath.Join(p.Dir, "relay")
+		mounted := disk
+		if err := errors.Join(os.Mkdir(disk, 0o755), syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=8m")); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = syscall.Unmount(mounted, syscall.MNT_DETACH) })
+		return newServer(t, *program, p, "relay_log = "+disk+"/relay")
+	})
+	c.Take(0)
+	c.AwaitSettled(0)
+	primary := c.Hosts[0]
+	primary.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+	ballast := filepath.Join(disk, "ballast")
+	if err := os.WriteFile(ballast, make([]byte, size), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("the disk is not full: %v", err)
+	}
+	began := time.Now()
+	rows := primary.Confirmed(0, 100) // the last block of the relay log has room for a few
+	t.Logf("the commits have taken %v", time.Since(began).Round(time.Millisecond))
+	if group := primary.Runner.State().Lease.Topology.SyncGroups; !slices.ContainsFunc(group, func(g database.SyncGroup) bool { return g.Acks == 0 }) {
+		t.Errorf("a takeover would rely on the replica: %v", group)
+	}
+	if err := errors.Join(os.Remove(ballast), c.Hosts[1].Server.Kill()); err != nil { // it would sleep for a minute
+		t.Fatal(err)
+	}
+	c.AwaitSettled(0)
+	c.Take(1)
+	c.Expect(1, rows, all)
 }

@@ -3,6 +3,7 @@ package mysql
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"sync"
 
@@ -92,7 +93,9 @@ func (p *poller) queryServer(ctx context.Context, st database.Status) (database.
 	for range 2 { // the connection can belong to an earlier run
 		if p.conn == nil {
 			p.conn, err = p.connector.connect(ctx)
-			if err != nil && isStarting(ctx, err) {
+			if p.process.hasLostSocket(err) {
+				return st, fmt.Errorf("the socket file of the running server was removed: %w", err)
+			} else if err != nil && isStarting(ctx, err) {
 				_, running := p.process.find() // it can have ended since
 				st.Presence = database.PresenceOf(running)
 				return st, nil

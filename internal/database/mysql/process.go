@@ -3,6 +3,7 @@ package mysql
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -58,6 +59,24 @@ func (p *process) runID() string {
 		return fmt.Sprintf("%d-%s", pid, words[19])
 	}
 	return ""
+}
+
+// hasLostSocket reports whether a connection has failed because the file of the Unix socket is gone, on
+// which the server still listens. A server that starts or shuts down lacks the file, too, but does not listen.
+func (p *process) hasLostSocket(err error) bool {
+	if !errors.Is(err, unix.ENOENT) {
+		return false
+	}
+	const flagsColumn, pathColumn, listening = 3, 7, "00010000"
+	pid, _ := p.find()
+	sockets, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/unix", pid)) // it may have ended
+	for line := range strings.Lines(string(sockets)) {
+		columns := strings.Fields(line)
+		if len(columns) > pathColumn && columns[flagsColumn] == listening && columns[pathColumn] == p.install.socket {
+			return !datadir.Exists(p.install.socket) // it may just have been created
+		}
+	}
+	return false
 }
 
 // kill ends the server at once. A clean shutdown would confirm commits that still wait for a replica.

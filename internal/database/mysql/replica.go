@@ -83,6 +83,9 @@ func (rp *replica) reuseOrKill(ctx context.Context, run, primaryFault string) (*
 		if errors.Is(err, context.DeadlineExceeded) { // it hangs; a server in crash recovery refuses at once
 			return nil, kill("it did not answer a login in time")
 		}
+		if rp.process.hasLostSocket(err) {
+			return nil, kill("its socket file was removed, and only a start creates it")
+		}
 		return nil, nil
 	}
 	writable, err := c.writable(ctx)

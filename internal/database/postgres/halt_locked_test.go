@@ -6,11 +6,11 @@ import (
 	"sync"
 	"testing"
 
-	"murakumo/internal/database/rules"
 	"murakumo/internal/testkit/needs"
 )
 
-// TestLockedCatalog: the lock has reached the replica, so the daemon can log in on no host. The replica takes over all the same.
+// TestLockedCatalog: the lock has reached the replica, so the daemon can log in on no host. The primary stays,
+// because no successor answers. If it loses the lease, the replica takes over all the same.
 func TestLockedCatalog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, 1)
@@ -27,8 +27,8 @@ func TestLockedCatalog(t *testing.T) {
 		_, _ = one.Server.(testServer).SQL(ctx, "BEGIN; LOCK pg_authid; SELECT pg_switch_wal()::text; SELECT pg_sleep(600)::text")
 	})
 	if err := needs.Poll(func() error {
-		if one.Runner.State().Phase == rules.Primary {
-			return errors.New("the primary has not given up")
+		if !one.Runner.State().Summary(one.Runner.Config).Unseen {
+			return errors.New("the daemon does not report its primary as unseen")
 		}
 		return nil
 	}); err != nil {

@@ -223,7 +223,6 @@ func newChangeLayer(host hostLayer, config configLayer, start startLayer) change
 		process:   host.process,
 		local:     host.local,
 		validator: config.validator,
-		senders:   &start.status.senders,
 	}
 	change.copier = &copier{
 		opts:      host.opts,

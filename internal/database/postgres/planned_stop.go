@@ -3,12 +3,11 @@ package postgres
 import (
 	"context"
 	"fmt"
-	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/service"
 )
 
 // plannedStopper stops a primary for a planned move.
@@ -17,60 +16,59 @@ type plannedStopper struct {
 	process   *serverProcess
 	local     *localConnector
 	validator *configValidator
-	senders   *senderTracker
-
-	lastCheckpoint atomic.Pointer[checkpoint] // the next stop consumes it
 }
-
-// checkpoint is a checkpoint that has prepared a move.
-type checkpoint struct {
-	at     time.Time
-	offset uint64
-}
-
-// preparedFor is how long after a checkpoint a stop counts as the move that it has prepared.
-const preparedFor = 10 * time.Second
 
 // checkpoint writes what the primary would have to write when it stops.
 func (pl *plannedStopper) checkpoint(ctx context.Context) error {
 	return pl.local.withSession(ctx, func(c *session) error {
-		row, err := c.values(ctx, 1, "CHECKPOINT; SELECT checkpoint_lsn::text FROM pg_control_checkpoint()")
-		if err != nil {
-			return err
-		}
-		offset, err := parseLSN(row[0])
-		pl.lastCheckpoint.Store(&checkpoint{at: time.Now(), offset: offset})
+		_, err := c.row(ctx, "CHECKPOINT")
 		return err
 	})
 }
 
-// disconnectLagging disconnects the replicas that have not received an offset which another replica
-// has. PostgreSQL would not stop before they have everything. They get the rest from the next
-// primary.
-const disconnectLagging = `WITH replicas AS (SELECT pid, flush_lsn >= '%s' AS has FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%%/%%')
- SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE NOT has AND EXISTS (SELECT FROM replicas WHERE has)`
-
-// disconnectStuck does the same without a checkpoint, for the senders with these PIDs that are behind one that
-// makes progress. That one stays, so the stop still waits until a replica has everything.
-const disconnectStuck = `WITH replicas AS (SELECT pid, flush_lsn FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%%/%%')
- SELECT count(pg_terminate_backend(pid))::text FROM replicas WHERE pid IN (%[1]s) AND flush_lsn < (SELECT max(flush_lsn) FROM replicas WHERE pid NOT IN (%[1]s))`
-
 // stop disconnects the replicas that would delay the stop, and shuts the primary down.
 func (pl *plannedStopper) stop(ctx context.Context) error {
 	_ = pl.local.withSession(ctx, func(c *session) error { // the server stops even if this fails
-		last := pl.lastCheckpoint.Swap(nil)
-		if last != nil && time.Since(last.at) < preparedFor {
-			_, err := c.row(ctx, fmt.Sprintf(disconnectLagging, lsn(last.offset)))
-			return err
-		}
 		pl.logMistake(ctx, c)
-		if stuck := pl.senders.stuckPIDs(); stuck != nil {
-			_, err := c.row(ctx, fmt.Sprintf(disconnectStuck, strings.Join(stuck, ",")))
-			return err
-		}
-		return nil
+		return disconnectLateReplicas(ctx, c)
 	})
 	return pl.process.stop(ctx, syscall.SIGINT)
+}
+
+// ownSenders selects the WAL senders of the other data hosts.
+const ownSenders = ` FROM pg_stat_replication WHERE usename = '` + role + `' AND application_name LIKE '%/%'`
+
+// lateAfter is how long a stop waits for further replicas, if one has everything.
+const lateAfter = 500 * time.Millisecond
+
+// disconnectLateReplicas runs while clients are still served. PostgreSQL does not stop before each connected
+// replica has everything, and on an idle primary, nothing shows that a replica is unreachable. So this
+// writes a message. If a replica gets it, those that do not are disconnected, and get the rest from the next
+// primary. If none does, only those stay that have got further since.
+func disconnectLateReplicas(ctx context.Context, c *session) error {
+	row, err := c.values(ctx, 2, `SET synchronous_commit = local; SELECT pg_logical_emit_message(true, 'murakumo', '')::text,
+ ARRAY(SELECT concat(pid, ' ', flush_lsn)`+ownSenders+`)::text`)
+	if err != nil {
+		return err
+	}
+	hasMessage := "coalesce(flush_lsn >= " + quote(row[0]) + ", false)"
+	standsStill := "concat(pid, ' ', flush_lsn) = ANY (" + quote(row[1]) + "::text[])"
+	began, isLate := time.Now(), standsStill
+	err = service.Until(ctx, "the replicas have the end of the WAL", func() (bool, error) {
+		have, err := c.values(ctx, 2, fmt.Sprintf("SELECT bool_or(%[1]s)::text, coalesce(bool_and(%[1]s), true)::text%[2]s", hasMessage, ownSenders))
+		if err != nil {
+			return false, err
+		}
+		patience := stuckAfter
+		if have[0] == "true" {
+			isLate, patience = "NOT "+hasMessage, lateAfter
+		}
+		return have[1] == "true" || time.Since(began) >= patience, nil
+	})
+	if err == nil {
+		_, err = c.row(ctx, "SELECT count(pg_terminate_backend(pid))::text"+ownSenders+" AND "+isLate)
+	}
+	return err
 }
 
 // logMistake logs why a server that has to stop will not start again.

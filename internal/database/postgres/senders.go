@@ -57,7 +57,6 @@ type senderPosition struct {
 type senderTracker struct {
 	mu           sync.Mutex
 	waitingSince map[senderPosition]time.Time
-	polled       time.Time
 }
 
 // replicas returns the hosts that follow a timeline, from the value of sendersColumn. It also returns
@@ -71,7 +70,7 @@ func (tr *senderTracker) replicas(column string, timeline uint64, now time.Time)
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	before := tr.waitingSince
-	tr.waitingSince, tr.polled = map[senderPosition]time.Time{}, now
+	tr.waitingSince = map[senderPosition]time.Time{}
 	isServed := map[string]bool{}
 	for _, sender := range senders {
 		position := senderPosition{sender.PID, sender.Flushed}
@@ -97,18 +96,6 @@ func (tr *senderTracker) replicas(column string, timeline uint64, now time.Time)
 	}
 	hasReconnected := func(sender walSender) bool { return isServed[sender.Name] }
 	return hosts, slices.DeleteFunc(stuck, hasReconnected), nil
-}
-
-// stuckPIDs returns the senders that had made no progress for stuckAfter at the last poll.
-func (tr *senderTracker) stuckPIDs() (pids []string) {
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	for position, since := range tr.waitingSince {
-		if tr.polled.Sub(since) >= stuckAfter {
-			pids = append(pids, strconv.Itoa(position.pid))
-		}
-	}
-	return pids
 }
 
 // stalledSenders returns [database.Status.Unsent]: the stuck senders that are the cause themselves.

@@ -21,8 +21,9 @@ const (
 // SQL conditions about a row of pg_database, and about the server. A database with the connection
 // limit -2 is half dropped.
 const (
-	allowsSessions   = `datallowconn AND datconnlimit <> -2`
-	hasUsualDatabase = `EXISTS (SELECT FROM pg_database WHERE datname = '` + usualDatabase + `' AND ` + allowsSessions + `)`
+	allowsSessions     = `datallowconn AND datconnlimit <> -2`
+	hasUsualDatabase   = `EXISTS (SELECT FROM pg_database WHERE datname = '` + usualDatabase + `' AND ` + allowsSessions + `)`
+	isInClosedDatabase = `EXISTS (SELECT FROM pg_database WHERE datname = current_database() AND NOT datallowconn)`
 )
 
 // lacksDatabase reports whether a login has failed because its database is missing, or allows no
@@ -70,7 +71,8 @@ func (lc *localConnector) connectFor(ctx context.Context, use purpose) (*session
 }
 
 // shouldMove reports whether a session is in another database than new sessions. If usualDatabase
-// is back, they begin there from now on.
+// is back, they begin there from now on. A session in a database that has been closed moves, too, even if
+// no other one is left: the poll must not show a server as fit for a takeover that needs new sessions.
 //
 // The poll must stay in templateDatabase while that stands in, so that CREATE DATABASE cannot copy
 // it. A copy keeps logins out until its commit, which can wait for a dead replica.
@@ -78,5 +80,5 @@ func (lc *localConnector) shouldMove(ctx context.Context, c *session) bool {
 	if lc.usesStandIn() && c.is(ctx, hasUsualDatabase) {
 		lc.standsIn.Store(false)
 	}
-	return c.database != lc.database()
+	return c.database != lc.database() || c.is(ctx, isInClosedDatabase)
 }

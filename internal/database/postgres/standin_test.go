@@ -228,3 +228,39 @@ func TestPreparedSettingsLock(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestNoDatabaseForTheDaemon: no host could take over, so the primary serves its clients until one of the two is back.
+func TestNoDatabaseForTheDaemon(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	first := c.Hosts[0]
+	one := first.Server.(testServer)
+	c.Take(0)
+	c.AwaitSettled(0)
+	first.Must("CREATE DATABASE shop")
+	client := one.application(t, one.data.Owner.Name, "shop")
+	run := func(statement string) {
+		t.Helper()
+		if _, err := client.row(t.Context(), statement); err != nil {
+			t.Fatalf("%s: %v", statement, err)
+		}
+	}
+	run("ALTER DATABASE template1 ALLOW_CONNECTIONS false; ALTER DATABASE postgres ALLOW_CONNECTIONS false")
+	if err := needs.Poll(func() error {
+		for _, h := range c.Hosts {
+			if s := h.Runner.State(); s.Polls.Failures < 8 { // some more than a server that is only busy may miss
+				return fmt.Errorf("%d polls of %v have failed", s.Polls.Failures, h.Addr)
+			}
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if d := first.Runner.State().Summary(first.Runner.Config); !d.Unseen {
+		t.Errorf("the primary reports %+v", d)
+	}
+	run("CREATE TABLE orders (n int)")
+	run("ALTER DATABASE postgres ALLOW_CONNECTIONS true")
+	c.AwaitSettled(0)
+	run("INSERT INTO orders VALUES (1)")
+}

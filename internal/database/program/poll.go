@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/fault"
 )
 
 // This file finds out the status of the server.
@@ -40,6 +41,9 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	down, isDown := errors.AsType[Down](err)
 	if isDown && ctx.Err() == nil || err == errRestarted {
 		err = nil
+	}
+	if fault.LoginRefused.In(a.Unready) { // only a process can refuse
+		down.Presence = database.Present
 	}
 	return database.Status{
 		SystemID:   s.baseline.systemID,

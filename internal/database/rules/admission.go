@@ -58,9 +58,11 @@ func (p PrimaryState) newcomer(host netip.Addr) (_ newcomer, isKnown bool) {
 	return newcomer{}, false
 }
 
-// replicaQueried records how far a newcomer is, or why a member is missing.
+// replicaQueried records how far a newcomer or a member is, why a member is missing, or that a host could take over.
 func (s *step) replicaQueried(ev ReplicaQueried) {
 	s.noticeLockout(ev)
+	s.noteSuccessor(ev)
+	s.noteReceived(ev)
 	n, isKnown := s.AsPrimary.newcomer(ev.Host)
 	if !isKnown {
 		return

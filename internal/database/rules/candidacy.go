@@ -63,7 +63,8 @@ func (s State) Obstacle(cfg Config, now time.Time, c Candidacy) Obstacle {
 // that is still the primary gets clients, and there is no successor to wait for. A daemon that
 // restarts keeps the address until its first poll.
 func (s State) MustRelease(cfg Config, c Candidacy) bool {
-	return c.Paused && s.Polls.HasStatus && !s.IsReplacing() && !s.isStillPrimary(cfg, c.Topology)
+	mayBePrimary := s.isStillPrimary(cfg, c.Topology) || s.isUnseen() && c.Topology.Primary == cfg.Self
+	return c.Paused && s.Polls.HasStatus && !s.IsReplacing() && !mayBePrimary
 }
 
 // WantsReplacement reports whether this primary should be replaced, because it cannot write.

@@ -33,10 +33,12 @@ type Situation struct {
 	// Silent are the hosts that have sent nothing for a moment. They may have lost power, although
 	// the table still has them as alive.
 	Silent []netip.Addr
-	// Asynchronous are the hosts for which commits never wait: they are configured so, or their rows
-	// differ (see [State.ConfirmsNothing]). If a host is still missing here, commits only wait for one host
+	// Asynchronous are the hosts for which commits never wait: they are configured so, or ask for it (see
+	// [State.ConfirmsNothing] and [State.LeavesSyncGroup]). If a host is still missing here, commits only wait for one host
 	// too many.
 	Asynchronous []netip.Addr
+	// Barred are the hosts that publish that they do not take over now: they are unhealthy, drained or reserved.
+	Barred []netip.Addr
 	// Lagging are the replicas that need long to apply their log, see [State.LateBy].
 	Lagging []netip.Addr
 	// LeaseVersion is the newest version of the lease that this host has heard of without asking

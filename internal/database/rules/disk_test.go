@@ -100,13 +100,13 @@ func TestServerThatDoesNotAnswer(t *testing.T) {
 	writable := n.Server
 	unseen := PollFailed{Status: database.Status{SystemID: "s"}, Err: errors.New("timeout")}
 	for range maxFailedPolls - 1 {
-		n.expect("", unseen)
+		n.expect("QueryReplica QueryReplica", unseen)
 	}
 	n.expect("", Polled{writable})
 	for range maxFailedPolls - 1 {
-		n.expect("", unseen)
+		n.expect("QueryReplica QueryReplica", unseen)
 	}
-	n.expect("Outcome", unseen)
+	n.expect("QueryReplica QueryReplica Outcome", unseen)
 
 	t.Log("people read what the server of a replica says")
 	n = newNode(t)

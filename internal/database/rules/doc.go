@@ -77,6 +77,9 @@
 //  29. Differing data do not count. A host whose rows are known to differ from the primary's does not
 //     take over, leaves the sync group, and serves neither readers nor other hosts. Only a copy or an
 //     accepted loss ends that. The last primary is the reference. See findings.go.
+//  30. Unseen is not down. A primary that runs, and that its daemon cannot look at, is stopped only for
+//     a successor whose server answers, or when the lease is lost. A replica in that state is not
+//     restarted while its primary is silent, too. See unseen.go.
 //
 // # Further principles
 //
@@ -91,7 +94,8 @@
 // the product uses GTID sets, it also leaves the sync group while enough other replicas follow. A
 // planned move is prepared while the primary still serves, see Handover in package runner.
 //
-// A replica joins the sync group when it keeps up with the primary, see admission.go.
+// A replica joins the sync group when it keeps up with the primary, see admission.go. It leaves
+// when it is silent, when it holds commits up (stall.go), and before an operator's rebuild stops it.
 //
 // A replica whose log is gone from the primary copies by itself, and hosts take turns with such
 // copies, see copyturn.go. Data count until their copy begins, also if an operator has ordered it.

@@ -105,6 +105,9 @@ type (
 		CanAcknowledge bool
 		// IsLockedOut is [database.Source.IsLockedOut].
 		IsLockedOut bool
+		// CannotReport and Received are those of [database.Source].
+		CannotReport bool
+		Received     uint64
 	}
 	// CommitPointReceived is the primary's response to SendProgress: how far commits are confirmed.
 	CommitPointReceived struct{ database.History }

@@ -44,6 +44,8 @@ func (s *step) checkReplication() {
 	case server.Writable:
 		s.endWrites(writesUnwanted)
 		s.haltReplication()
+	case s.isUnseen():
+		s.queryHolder()
 	case !server.Up, server.RestartReason != "" && server.Streaming:
 		s.haltReplication()
 	case s.mayGoOnWith(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsPrimary():

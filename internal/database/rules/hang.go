@@ -1,17 +1,15 @@
 package rules
 
 import (
-	"cmp"
 	"errors"
-	"net/netip"
-	"slices"
 
 	"murakumo/internal/database"
 )
 
 // This file has the rules for a server that hangs with its data in memory, see [database.ErrHung].
 // A kill would lose these data, and a long command ends by itself. So the server is killed only when
-// another host is the primary and has them (rule 25, keep the last copy).
+// another host is the primary and has them (rule 25, keep the last copy). Until its host has given up
+// the role of primary, unseen.go decides.
 
 // countHang records whether a poll or a halt has found the server hanging.
 func (s *step) countHang(err error) {
@@ -28,20 +26,6 @@ func (s State) mayHang() bool { return s.Polls.Hangs > 0 }
 
 // hangs reports whether the server has hung for so long that it counts as failed.
 func (s State) hangs() bool { return s.Polls.Hangs >= maxFailedPolls }
-
-// leadWhileHanging replaces lead. If no other host could take over, the primary stays, so that its
-// clients go on when the server does.
-func (s *step) leadWhileHanging() {
-	isOtherLivingHost := func(host netip.Addr) bool { return host != s.cfg.Self && s.isAlive(host) }
-	hasSuccessor := slices.ContainsFunc(s.env.Hosts, func(p Peer) bool { return s.isAlive(p.Host) }) &&
-		s.Lease.Topology.awaitedHosts(isOtherLivingHost) == nil
-	switch {
-	case s.isStopDue():
-		s.stop()
-	case hasSuccessor, s.Lease.CallerWaits:
-		s.stepDown(Outcome{Err: cmp.Or(s.Polls.HangsBecause.Err(), errNoResponse)})
-	}
-}
 
 // querySuccessor asks the primary that ReadTopology has found whether it has the data.
 func (s *step) querySuccessor(ev TaskDone) {

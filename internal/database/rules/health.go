@@ -45,7 +45,7 @@ func (s State) Health() error {
 		return s.Wait.errOr("a repair of the data was not completed")
 	case s.Server.Empty, s.rebuildsUnusableData(), hasOtherData:
 		return s.Server.NoCopy()
-	case s.Phase == Primary && s.hangs(): // no other host could take over, see leadWhileHanging
+	case s.Phase == Primary && s.isUnseen(): // no other host could take over, see leadUnseen
 		return nil
 	case s.Phase == Primary && s.Server.Unlogged: // it needs the lease for recordUnlogged, and then steps down
 		return ErrMayBeBusy

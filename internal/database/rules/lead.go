@@ -44,12 +44,12 @@ func (s *step) becomePrimary(group database.SyncGroup) {
 
 // lead decides the next action in the phase Primary.
 func (s *step) lead() {
-	if s.env.Paused {
-		s.leadInPause()
+	if s.isUnseen() {
+		s.leadUnseen()
 		return
 	}
-	if s.hangs() {
-		s.leadWhileHanging()
+	if s.env.Paused {
+		s.leadInPause()
 		return
 	}
 	s.probeDisk()
@@ -68,12 +68,17 @@ func (s *step) lead() {
 	case s.hasUnrecordedUnlogged():
 		s.recordUnlogged()
 	case failure != nil:
-		s.Process.PrimaryFault = cmp.Or(problem.FaultsIn(failure).Reasons(), failure.Error())
-		s.assumeServerDown()
-		s.becomeReplica(Outcome{Err: failure})
+		s.giveUpPrimary(failure)
 	default:
 		s.maintainSyncGroup()
 	}
+}
+
+// giveUpPrimary ends the role after a fault of the server. The halt that follows kills it if necessary.
+func (s *step) giveUpPrimary(failure error) {
+	s.Process.PrimaryFault = cmp.Or(problem.FaultsIn(failure).Reasons(), failure.Error())
+	s.assumeServerDown()
+	s.becomeReplica(Outcome{Err: failure})
 }
 
 // leadInPause replaces lead during a pause. Clients come to this host as long as its server is the

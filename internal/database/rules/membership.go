@@ -19,7 +19,8 @@ func (s *step) wantedSyncGroup() database.SyncGroup {
 	newest := s.Lease.Topology.newest()
 	var present []Peer
 	for _, p := range s.env.Hosts {
-		if s.isStreaming(p.Host) || newest.Has(p.Host) && !s.isSilentTooLong(p) {
+		follows := s.isStreaming(p.Host) || newest.Has(p.Host) && !s.isSilentTooLong(p)
+		if follows && !s.holdsUpCommits(p.Host) {
 			present = append(present, p)
 		}
 	}

@@ -245,6 +245,8 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			m.restoreAndReplace(i)
 		case seed&withLateApply != 0 && m.chance(200):
 			m.applyLate()
+		case seed&withUnseen != 0 && m.chance(40):
+			m.disturbSight(i)
 		case m.floors && m.chance(20):
 			m.restoreSnapshot(i)
 		case m.floors && m.chance(150):
@@ -261,7 +263,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			m.disturbMemory(i)
 		case m.pauses && m.chance(300):
 			m.pause()
-		case m.sets && m.chance(100):
+		case m.sets && m.chance(100) && !m.hosts[i].isUnseen():
 			m.writeOnReplica(i)
 		case m.hides && m.chance(40):
 			m.setBack(i)

@@ -43,6 +43,7 @@ func (m *model) advance(i int, ev Event) {
 		m.fail("host %d after %T: %v", i, ev, err)
 	}
 	m.expectOneCopy(i, next)
+	m.expectUnseenStays(i, next, ev)
 	h.step = next
 	m.expectNoReaders(i)
 	if at := next.AsPrimary.SyncGroupSince; !at.IsZero() {
@@ -165,8 +166,8 @@ func (m *model) errand(i int) {
 			tell(i, CommitPointReceived{p.step.Data.Watermark.Confirmed})
 		}
 	case QueryReplica:
-		if j := modelserver.HostOf(e.Host); m.linked(i, j) && m.hosts[j].state == running {
-			tell(i, ReplicaQueried{Host: e.Host, Applied: m.servers.Poll(j).History})
+		if j := modelserver.HostOf(e.Host); m.linked(i, j) && m.hosts[j].state == running && !m.hosts[j].isUnseen() {
+			tell(i, m.describeReplica(i, j))
 		}
 	case AnnouncePrimary:
 		for j := range m.n {
@@ -207,7 +208,7 @@ func (m *model) errand(i int) {
 	case QueryServer:
 		j := modelserver.HostOf(e.Host)
 		p := &m.hosts[j]
-		if !m.linked(i, j) || p.state != running || p.Hung {
+		if !m.linked(i, j) || p.state != running || p.Hung || p.isUnseen() {
 			h.inbox = append(h.inbox, TaskDone{TaskID: e.TaskID, Err: modelserver.ErrFailed})
 			return
 		}
@@ -233,6 +234,9 @@ func (m *model) daemon(i int) {
 	}
 	if m.hanging && m.calm {
 		m.endMemoryFaults(i)
+	}
+	if m.calm {
+		m.restartUnseen(i)
 	}
 	if m.obedient {
 		m.followRules(i)
@@ -264,7 +268,8 @@ func (m *model) daemon(i int) {
 		}
 	}
 	h = &m.hosts[i]
-	if h.lease == 0 && h.Refusal() == nil && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary || h.step.IsReplacing()) && !h.step.rebuildsUnusableData() &&
+	takeWouldWait := h.isUnseen() && !h.step.Polls.HasStatus // the runner defers it
+	if h.lease == 0 && !takeWouldWait && h.Refusal() == nil && m.arbiter(i) && !h.Empty && !h.RepairIncomplete && h.step.Phase == Replica && m.chance(8) && (!h.paused || h.Primary || h.step.IsReplacing()) && !h.step.rebuildsUnusableData() &&
 		m.isLeaseFree() && m.mayTake(i) {
 		m.grantLease(i)
 		h.takes = true

@@ -15,6 +15,10 @@ const withHangs = 1 << 27
 // poll returns what a poll of a server shows.
 func (m *model) poll(i int) Event {
 	h := &m.hosts[i]
+	if h.isUnseen() {
+		known := database.Status{SystemID: modelserver.SystemID, Presence: database.Present, SyncGroup: database.UnknownSyncGroup}
+		return PollFailed{Status: known, Err: modelserver.ErrFailed, InTime: true}
+	}
 	if !h.Hung {
 		return Polled{m.servers.Poll(i)}
 	}

@@ -25,6 +25,7 @@ type simHost struct {
 	isSnapshot    bool // see restoreSnapshot
 	mustKeepAside bool // see noteReplacement
 	hadSuccessor  bool // see noteSuccessors
+	unseen        unseenRun
 
 	// the daemon
 	state      daemonState
@@ -180,6 +181,9 @@ func (m *model) carryOut(i int) {
 func (m *model) callServer(i int, fault callFault) (taskID uint64, err error) {
 	h := &m.hosts[i]
 	if taskID, err = m.refusedCall(i); err != nil {
+		return taskID, err
+	}
+	if taskID, err = m.callUnseen(i); err != nil {
 		return taskID, err
 	}
 	switch e := h.call.(type) {

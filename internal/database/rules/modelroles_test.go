@@ -73,7 +73,7 @@ func (m *model) isKnownToAll(host int) bool {
 // asynchronousHosts returns for which hosts the files say that commits never wait. Those that another host does not know yet are missing.
 func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 	for i := range m.n {
-		if (m.async[i] || m.partial[i] || m.hosts[i].step.ConfirmsNothing()) && i != seenBy && m.hosts[seenBy].met[i] {
+		if (m.async[i] || m.partial[i] || m.hosts[i].step.ConfirmsNothing() || m.hosts[i].step.LeavesSyncGroup(m.rule)) && i != seenBy && m.hosts[seenBy].met[i] {
 			hosts = append(hosts, i)
 		}
 	}

@@ -17,6 +17,8 @@ func (s *step) polled(status database.Status) {
 	s.Polls.Failures, s.Polls.Error = 0, ""
 	s.Polls.Hangs, s.Polls.HangsBecause = 0, nil
 	s.Polls.PolledAt = s.now
+	s.AsPrimary.Successors = SuccessorState{}
+	s.verifyPrimary()
 	s.noteAnswer()
 	s.trackRole()
 	s.trackTrail()
@@ -39,6 +41,9 @@ func (s *step) pollFailed(ev PollFailed) {
 		s.noteTimeout()
 	}
 	s.countHang(ev.Err)
+	if s.Phase == Primary {
+		s.askSuccessors()
+	}
 	if s.Polls.Failures < maxFailedPolls {
 		return
 	}
@@ -49,14 +54,16 @@ func (s *step) pollFailed(ev PollFailed) {
 	case s.Polls.HasStatus:
 		dead := s.Server
 		dead.Up = false
-		dead.Presence = database.PresenceUnknown
+		dead.Presence = ev.Presence
 		dead.Writable = false
 		dead.Streaming = false
 		dead.Loading = false
 		dead.Replicas = nil
 		dead.ShutsOut = nil
+		dead.PendingAcks = ""
 		s.applyStatus(dead)
 	}
+	s.verifyPrimary()
 }
 
 // reconcile follows each poll, except during a pause.
@@ -127,6 +134,7 @@ func (s *step) applyPrimaryStatus(before database.Status) {
 		s.Data.LastPrimaryPosition = s.Server.Position
 	}
 	s.trackSilentReplicas()
+	s.trackStall(group.Acks >= 0 && !group.WaitsLike(before.SyncGroup))
 	s.trackNewcomers()
 	s.trackLockout()
 	s.trackShutdown()

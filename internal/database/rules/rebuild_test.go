@@ -60,6 +60,7 @@ func rebuild(t *testing.T, server database.Status, strict bool, groups ...databa
 // A host whose data a takeover may need keeps them until the primary no longer counts on them.
 func TestRebuildWaits(t *testing.T) {
 	n := newNode(t)
+	n.Server.Streaming = false
 	n.expect("ReadTopology", Rebuild{})
 	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
@@ -75,6 +76,7 @@ func TestRebuildWaits(t *testing.T) {
 // A short pause does not end that wait, although the host then no longer knows that its server is halted.
 func TestRebuildWaitsAcrossPause(t *testing.T) {
 	n := newNode(t)
+	n.Server.Streaming = false
 	counted := TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}
 	n.expect("ReadTopology", Rebuild{})
 	n.expect("HaltReplication", n.done(counted))
@@ -127,6 +129,7 @@ func TestFailedCopy(t *testing.T) {
 // A copy is not repeated because the server does not start with it, for example because of its configuration: that would take hours, and change nothing.
 func TestCopyThatDoesNotStart(t *testing.T) {
 	n := newNode(t)
+	n.Server.Streaming = false
 	n.expect("ReadTopology", Rebuild{})
 	n.expect("HaltReplication", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
 	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
@@ -288,4 +291,18 @@ func TestAdoptionEndsRebuild(t *testing.T) {
 	if n.step(Adopted{Backup: true}); n.Recovery.RebuildOrdered {
 		t.Error("a copy would replace the adopted data")
 	}
+}
+
+// A replica confirms commits until the primary has let it go, so that none waits for it. With strict, it does not ask for that.
+func TestRebuildLeavesGroupFirst(t *testing.T) {
+	n := newNode(t)
+	n.expect("ReadTopology", Rebuild{})
+	if !n.LeavesSyncGroup(Config{}) || n.LeavesSyncGroup(Config{Strict: true}) {
+		t.Error("it has to ask for a group without it, unless that is strict")
+	}
+	n.expect("", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, three)}))
+	n.now = n.now.Add(followInterval)
+	n.expect("ReadTopology", nil)
+	n.expect("QueryServer", n.done(TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, database.SyncGroup{Hosts: three.Hosts[1:], Acks: 1})}))
+	n.expect("Copy", n.done(TaskDone{Source: primaryAt(3, 300)}))
 }

@@ -35,6 +35,12 @@ func (s *step) rebuildAdvice() string {
 // With strict, the host never leaves its sync group, so it cannot wait for that.
 func (s *step) mustKeepData(t Topology) bool { return t.CountsOn(s.cfg.Self) && !s.cfg.Strict }
 
+const awaitsRelease = "waits with the copy until no group counts on the present data"
+
+// LeavesSyncGroup reports whether this host asks the primary for a sync group without it, so that no commit
+// waits when the copy stops its server. With strict, they have to wait if no other replica is left.
+func (s State) LeavesSyncGroup(cfg Config) bool { return s.Recovery.RebuildOrdered && !cfg.Strict }
+
 // prepareRebuild continues with the newest topology after an operator's order. The order covers any
 // data, also restored and foreign ones.
 func (s *step) prepareRebuild(ev TaskDone) {
@@ -44,6 +50,8 @@ func (s *step) prepareRebuild(ev TaskDone) {
 		s.keepServerUp()
 	case s.hangs():
 		s.querySuccessor(ev)
+	case s.LeavesSyncGroup(s.cfg) && s.streamsFrom(ev.Topology) && s.mustKeepData(ev.Topology):
+		s.Wait.Why = awaitsRelease // it confirms commits until then
 	case !s.Data.ReplicationHalted && s.mustHaltBeforeRebuild(ev.Topology):
 		s.haltReplication()
 	default:
@@ -61,8 +69,8 @@ func (s *step) keepServerUp() {
 	}
 }
 
-// mustHaltBeforeRebuild reports whether the data that an operator has given up are still needed. The
-// server has to stop streaming then, so that the primary removes it from the sync group.
+// mustHaltBeforeRebuild reports whether the data that an operator has given up are still needed. A
+// server that does not stream from the primary is halted then, so that a takeover can have its report.
 func (s *step) mustHaltBeforeRebuild(t Topology) bool {
 	isIntact := !s.Server.Empty && !s.Server.RepairIncomplete && !s.Server.Restored
 	return isIntact && s.hasOurData() && s.mustKeepData(t)
@@ -73,7 +81,7 @@ func (s *step) replaceData(from database.Source) {
 	hasGivenUpData := s.Recovery.RebuildOrdered && s.Data.ReplicationHalted
 	hasEarlierData := s.Server.Empty && s.hasOurData()
 	if (hasGivenUpData || hasEarlierData) && s.mustKeepData(s.AsReplica.Topology) {
-		s.Wait.Why = "waits with the copy until no group counts on the present data"
+		s.Wait.Why = awaitsRelease
 		return
 	}
 	s.startCopy(from)

@@ -213,6 +213,7 @@ const (
 	QueryingTarget              // for a streaming replica that catches up, or was admitted
 	ClaimingTurn                // to see whether another host is in the way of a copy
 	QueryingSuccessor           // to see whether a server that hangs may be killed
+	QueryingHolder              // to see whether a replica that the daemon cannot look at is restarted
 	WritingTopology             // the arbiter stores Task.Topology
 	HaltingReplication          // the server stops receiving, and applies the rest
 	Fetching                    // the server gets missing transactions from another replica
@@ -263,6 +264,8 @@ type PrimaryState struct {
 	// UnconfirmedSince is the time of the promotion until commits are confirmed, and then zero. It is
 	// only for reports.
 	UnconfirmedSince time.Time
+	// IsUnverified reports that the server was unseen at the last Take, see keepUnseenPrimary.
+	IsUnverified bool
 	// PromotedAt is zero if this daemon has found the server as the primary. It is only for reports.
 	PromotedAt time.Time
 	// Silent are the replicas of the newest sync group that do not stream.
@@ -277,6 +280,8 @@ type PrimaryState struct {
 	Disk            DiskState
 	Floor           FloorState
 	Lockout         LockoutState
+	Stall           StallState
+	Successors      SuccessorState
 	Shutdown        ShutdownState
 	SyncLapsedAt    time.Time // see trackSyncLapse
 }

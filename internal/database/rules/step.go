@@ -216,6 +216,8 @@ func (s *step) continueAfter(task Task, ev TaskDone) {
 		s.targetQueried(ev)
 	case QueryingSuccessor:
 		s.successorQueried(ev)
+	case QueryingHolder:
+		s.holderQueried(ev.Summaries)
 	case WritingTopology:
 		s.topologyWritten(task.Topology, ev.Err)
 	case HaltingReplication:

@@ -32,7 +32,7 @@ func (s *step) leave(ev Leave) {
 		s.stepDown(Outcome{})
 	case ev.Planned && s.Phase == Leaving: // the stop is under way
 	case ev.Planned && s.Phase == Primary:
-		if !ev.Final || !s.isNeededForTakeover() {
+		if !ev.Final || !s.isNeededForTakeover() || s.isUnseen() {
 			s.stop()
 		} else if !s.wantsToStop() {
 			s.AsPrimary.StopWantedSince = s.now

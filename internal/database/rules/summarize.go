@@ -132,6 +132,9 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 		d.SilentSince = s.Polls.PolledAt
 		d.Faults.Silent = s.Polls.HangsBecause
 	}
+	if d.Unseen = s.isUnseen() && !s.hangs(); d.Unseen {
+		d.Why, d.TimesOut = s.pollError().Error(), s.Polls.Error == ""
+	}
 	d.Unwritable = s.isUnwritable()
 	d.NoSession = d.Unwritable && s.AsPrimary.Disk.NoSession
 	d.StillCommits = d.Unwritable && s.Polls.Failures == 0 && s.Polls.Congestion.CommitsGoOn()

@@ -81,6 +81,7 @@ func (s *step) requireHosts(hosts []netip.Addr) {
 
 // beginTakeover enters the phase TakingOver, unless the local data rule that out.
 func (s *step) beginTakeover() {
+	hasClients := s.hasClients()
 	s.Phase = TakingOver
 	s.Takeover = TakeoverState{StartedAt: s.now, RequestedAt: s.now.Add(-retryInterval)}
 	s.AsPrimary = PrimaryState{}
@@ -94,6 +95,8 @@ func (s *step) beginTakeover() {
 		s.refuseTakeover(errSuperseded)
 	case s.Data.SystemID != "" && !s.hasOurData():
 		s.refuseTakeover(whyNotOurs(s.Server))
+	case hasClients && s.isUnseenPrimary():
+		s.keepUnseenPrimary()
 	case s.canKeepRunningPrimary():
 		s.keepRunningPrimary()
 	case s.neverJoinedFor(s.Lease.Topology):

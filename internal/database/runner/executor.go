@@ -407,6 +407,8 @@ func (e *executor) queryReplica(host netip.Addr) {
 				Applied:        replica.Applied(),
 				CanAcknowledge: replica.CanAcknowledge,
 				IsLockedOut:    replica.IsLockedOut,
+				CannotReport:   replica.CannotReport || replica.Unproven,
+				Received:       replica.Received,
 			})
 		}
 	})

@@ -38,8 +38,10 @@ type Handover struct {
 	// QueryServer describes the server of a host.
 	QueryServer func(context.Context, netip.Addr) (database.Source, error)
 	// Checkpoint makes the primary write what it would write when it stops, and returns how long that
-	// took. It returns 0 if there is nothing to write, or if the server refuses.
+	// took. It returns 0 if there is nothing to write, and CheckpointFailed if the server reports an error.
 	Checkpoint func(context.Context) time.Duration
+	// Force lets the move go on although the checkpoint fails.
+	Force bool
 	// Name returns the name of a host.
 	Name func(netip.Addr) string
 	// OnWait shows the operator what the move is waiting for.
@@ -48,6 +50,13 @@ type Handover struct {
 
 // ErrNoCandidate ends a preparation when no other host may take over any more.
 var ErrNoCandidate = errors.New("no other host can take over")
+
+// CheckpointFailed is a result of [Handover.Checkpoint]. It travels between hosts.
+const CheckpointFailed time.Duration = -1
+
+// ErrCheckpointFails ends a preparation. A server that cannot write a checkpoint may not start again, and
+// its replicas can have the same damage. So it may be the last one that works.
+var ErrCheckpointFails = errors.New("the checkpoint of the primary fails")
 
 // Prepare returns the first candidate that keeps up with the primary, just after a checkpoint.
 //
@@ -140,6 +149,8 @@ func (h Handover) flush(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return errors.New(waitsFor)
+		case took == CheckpointFailed && !h.Force:
+			return ErrCheckpointFails
 		case took <= maxClientWait, hasStoppedShrinking:
 			return nil
 		}

@@ -232,6 +232,8 @@ func (r *Runner) Source(ctx context.Context) (database.Source, error) {
 		AppliedCommitAge: status.AppliedCommitAge,
 		CanAcknowledge:   status.CanAcknowledge,
 		IsLockedOut:      state.IsLockedOut(status),
+		CannotReport:     !status.Up || state.Data.Assessment.Grade != rules.Intact,
+		Received:         status.Replay.Received,
 	}
 	if status.NeverJoined {
 		source.Unproven = true // the server has no account for other hosts

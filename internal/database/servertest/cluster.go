@@ -278,7 +278,7 @@ func (h *Host) situation() rules.Situation {
 	for _, o := range h.Hosts {
 		if o != h && o.Addr != h.unknown {
 			at.Hosts = append(at.Hosts, rules.Peer{Host: o.Addr, Alive: !h.cut[h.Addr] && !h.cut[o.Addr]})
-			if o.Runner != nil && o.Runner.State().ConfirmsNothing() {
+			if r := o.Runner; r != nil && (r.State().ConfirmsNothing() || r.State().LeavesSyncGroup(r.Config)) {
 				at.Asynchronous = append(at.Asynchronous, o.Addr)
 			}
 		}

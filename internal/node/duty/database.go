@@ -73,23 +73,24 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	base.server = x.newServer(cfg, db.progress.recordBytes)
 	watermarks := watermarkStore{base}
 	systemID, watermark := watermarks.load()
+	ofRules := rules.Config{
+		Self:                x.Self,
+		Synchronous:         cfg.Synchronous,
+		Asynchronous:        !cfg.Confirms,
+		Strict:              cfg.Strict,
+		ManualPromotionOnly: !cfg.TakesOver,
+		StartsEmpty:         product.Of(cfg.Kind).Create == "",
+	}
 	base.runner = runner.NewRunner(runner.RunnerOptions{
-		Name: x.name,
-		Config: rules.Config{
-			Self:                x.Self,
-			Synchronous:         cfg.Synchronous,
-			Asynchronous:        !cfg.Confirms,
-			Strict:              cfg.Strict,
-			ManualPromotionOnly: !cfg.TakesOver,
-			StartsEmpty:         product.Of(cfg.Kind).Create == "",
-		},
+		Name:           x.name,
+		Config:         ofRules,
 		Server:         base.server,
 		Topologies:     topologyStore{base},
 		Peers:          dbPeers{base},
 		Situation:      dbFacts{base}.situation,
 		OnOutcome:      db.transitions.finish,
 		OnDutyEffect:   db.carryOut,
-		OnStep:         db.afterStep(),
+		OnStep:         db.afterStep(ofRules),
 		OnDiscard:      dbAlerts{base}.discarded,
 		OnWarning:      dbAlerts{base}.possibleLoss,
 		SystemID:       systemID,
@@ -101,8 +102,8 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 }
 
 // afterStep returns what publishes each step of the rules, and tells when the harm to clients changes.
-func (db *Database) afterStep() func(rules.State) {
-	publisher := &dbPublisher{dbBase: db.dbBase}
+func (db *Database) afterStep(cfg rules.Config) func(rules.State) {
+	publisher := &dbPublisher{dbBase: db.dbBase, config: cfg}
 	var before []problem.Code
 	return func(s rules.State) {
 		publisher.publish(s)

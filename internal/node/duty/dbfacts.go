@@ -38,6 +38,9 @@ func (f dbFacts) situation() rules.Situation {
 		if e.Candidate().Asynchronous {
 			at.Asynchronous = append(at.Asynchronous, e.Owner)
 		}
+		if !e.Candidate().Healthy || e.Candidate().Reserved {
+			at.Barred = append(at.Barred, e.Owner)
+		}
 		if e.Candidate().LagRank > 0 {
 			at.Lagging = append(at.Lagging, e.Owner)
 		}

@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/rules"
+	"murakumo/internal/database/runner"
 	"murakumo/internal/report/journal"
 )
 
@@ -42,7 +43,7 @@ type RestartArgs struct {
 	User  string `json:"user,omitempty"`
 }
 
-// handleCheckpoint returns how long a checkpoint took, and 0 if there was none.
+// handleCheckpoint returns how long a checkpoint took, 0 if there was none, or [runner.CheckpointFailed].
 func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args CheckpointArgs) time.Duration {
 	db := d.Database(args.Alias)
 	if db == nil || db.runner.State().Phase != rules.Primary {
@@ -56,8 +57,8 @@ func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args Checkp
 	defer cancel()
 	begin := time.Now()
 	if err := server.Checkpoint(ctx); err != nil {
-		db.Log.Info("database: no checkpoint before the move", "alias", db.name, "error", err)
-		return 0
+		db.Log.Warn("database: the checkpoint before a move has failed", "alias", db.name, "error", err)
+		return runner.CheckpointFailed
 	}
 	return time.Since(begin)
 }

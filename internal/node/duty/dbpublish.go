@@ -13,6 +13,7 @@ import (
 // has published, and only the goroutine of the runner uses them.
 type dbPublisher struct {
 	*dbBase
+	config    rules.Config
 	hasReads  bool // the alias for reads was published
 	isPrimary bool
 	isPartial bool
@@ -52,9 +53,9 @@ func (p *dbPublisher) publish(s rules.State) {
 		p.syncLapsedAt = s.AsPrimary.SyncLapsedAt
 		dbAlerts{p.dbBase}.syncLapse()
 	}
-	if s.ConfirmsNothing() != p.isPartial {
-		p.isPartial = s.ConfirmsNothing()
-		p.Records.SetPartial(p.name, p.isPartial)
+	if partial := s.ConfirmsNothing() || s.LeavesSyncGroup(p.config); partial != p.isPartial {
+		p.isPartial = partial
+		p.Records.SetPartial(p.name, partial)
 	}
 }
 

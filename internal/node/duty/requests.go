@@ -27,8 +27,8 @@ var (
 	// be confirmed, and nil if the host lacks the database.
 	progressRequest = call.DeclareGuarded[progressArgs, *database.History]("tell", func(a progressArgs) string { return a.Alias })
 
-	// CheckpointRequest makes the primary write a checkpoint. It returns how long that took, and 0
-	// if there was none.
+	// CheckpointRequest makes the primary write a checkpoint. It returns how long that took, 0
+	// if there was none, and a negative time if it has failed.
 	CheckpointRequest = call.DeclareGuarded[CheckpointArgs, time.Duration]("checkpoint", func(a CheckpointArgs) string { return a.Alias })
 	// RestartRequest returns what waits for a restart of a server, and nil if that is not known. It
 	// can also restart a replica.

@@ -65,7 +65,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		c.awaitReady(ctx, o.Alias, target, callTimeout)
 		delete(found, target)
 	}
-	chosen, err := c.prepare(ctx, s, from.Address, target, o.To != "", limit)
+	chosen, err := c.prepare(ctx, s, from.Address, target, preparation{only: o.To != "", force: o.Force, limit: limit})
 	if err == nil && chosen != target {
 		target = chosen
 		inCloud, err = c.objection(ctx, s, target)

@@ -83,6 +83,7 @@ type Commands struct {
 	noted    noted
 	writes   machine.Writes
 	names    namesakes
+	detached detachedOrders
 	// duplicates has the latest report of each node whose address another machine has, too.
 	duplicates sync.Map
 

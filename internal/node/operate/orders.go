@@ -278,7 +278,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	for _, name := range moving {
 		s, self, unfit := c.service(name), c.View().Self(), findUnfit(name)
 		next, skips := unfit.standby(s)
-		to, err := c.prepare(ctx, s, self, next.Address, skips, prepareTime)
+		to, err := c.prepare(ctx, s, self, next.Address, preparation{only: skips, limit: prepareTime})
 		if err != nil {
 			return nil, fmt.Errorf("nothing was drained: %w", err)
 		}

@@ -59,21 +59,34 @@ func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Ad
 	}
 }
 
+// preparation is what a command asks of prepare.
+type preparation struct {
+	only  bool // no other host than the planned one is chosen
+	force bool // a checkpoint may fail
+	limit time.Duration
+}
+
 // prepare prepares the move of an alias, and returns the host that is to take over. That is the
-// planned one if the alias has no database. With only, no other host is chosen.
-func (c *Commands) prepare(ctx context.Context, s roster.Service, from, planned netip.Addr, only bool, limit time.Duration) (netip.Addr, error) {
+// planned one if the alias has no database.
+func (c *Commands) prepare(ctx context.Context, s roster.Service, from, planned netip.Addr, how preparation) (netip.Addr, error) {
 	if !s.IsExclusive() { // it has no database
 		return planned, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, how.limit)
 	defer cancel()
-	to, err := c.handover(ctx, s.Name, from, hostIf(only, planned)).Prepare(ctx)
+	h := c.handover(ctx, s.Name, from, hostIf(how.only, planned))
+	h.Force = how.force
+	to, err := h.Prepare(ctx)
 	switch {
+	case errors.Is(err, runner.ErrCheckpointFails):
+		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: the log of the server there has the reason. It may not start again, "+
+			"and its replicas may have the same damage. Nothing was changed. To move all the same: mrkmctl move %s %s --force",
+			s.Name, c.label(from), err, shell.Word(s.Name), shell.Word(c.label(planned)))
 	case errors.Is(err, runner.ErrNoCandidate):
 		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: mrkmctl why %s", s.Name, c.label(from), err, shell.Word(s.Name))
 	case err != nil:
 		return to, control.Errorf(control.Conflict, "%s stays on %s, because clients would have to wait for %w. Nothing was changed. "+
-			"Try again later, or wait longer than %v: mrkmctl move %s --for 10m", s.Name, c.label(from), err, limit, shell.Word(s.Name))
+			"Try again later, or wait longer than %v: mrkmctl move %s --for 10m", s.Name, c.label(from), err, how.limit, shell.Word(s.Name))
 	}
 	return cmp.Or(to, planned), nil
 }
@@ -108,6 +121,7 @@ func (c *Commands) PrepareStop(ctx context.Context) {
 			continue
 		}
 		h := c.handover(ctx, alias, c.View().Self(), next.Address) // nobody holds the others back
+		h.Force = true
 		h.OnWait = func(waits string) {
 			c.Log.Info("stopping: the primary serves while it waits", "alias", alias, "for", waits)
 		}

@@ -18,7 +18,8 @@ import (
 )
 
 // This file is mrkmctl adopt --replace: the data of this host replace those of a database. See
-// replacement.go in package rules for the steps. The whole can be repeated after a fault in any of them.
+// replacement.go in package rules for the steps. Once the operator has confirmed them, they belong to the
+// daemon. The whole can be repeated after a fault in any of them.
 
 const (
 	// yieldPatience is how long a host may take to stop or halt its server.
@@ -39,6 +40,15 @@ func (c *Commands) replace(ctx context.Context, o control.Order, user string) ([
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "this host has no database %s", o.Alias)
 	}
+	if underWay := c.detached.find(o.Alias); underWay != nil {
+		step := control.Step{Alias: o.Alias, Text: "the daemon is replacing the data already, and this command only watches"}
+		if o.DryRun {
+			step.Plan = "nothing"
+			return []control.Step{step}, nil
+		}
+		control.Tell(ctx, step)
+		return underWay.watch(ctx)
+	}
 	if db.Orders().AwaitServer(ctx).Phase == rules.Primary { // perhaps by this command, whose end has failed
 		step := control.Step{Alias: o.Alias, Text: c.label(c.View().Self()) + " is the primary already, so no data are replaced"}
 		if o.DryRun {
@@ -56,6 +66,19 @@ func (c *Commands) replace(ctx context.Context, o control.Order, user string) ([
 	if o.Plan != "" && o.Plan != plan.digest() {
 		return nil, control.Errorf(control.Conflict, "nothing was changed: the hosts of %s are no longer as they were shown. Run this command again", o.Alias)
 	}
+	order, err := c.detached.start(ctx, o.Alias, func(ctx context.Context) ([]control.Step, error) {
+		control.Tell(ctx, control.Step{Alias: o.Alias, Text: "the daemon replaces the data now, and goes on if this command ends"})
+		steps, err := c.completeReplacement(ctx, o, plan, db, user)
+		return steps, c.failed(ctx, o.Alias, "replace the data", err) // no command may be left to print it
+	})
+	if err != nil {
+		return nil, err
+	}
+	return order.watch(ctx)
+}
+
+// completeReplacement carries a confirmed plan out, and ends the pause.
+func (c *Commands) completeReplacement(ctx context.Context, o control.Order, plan replacementPlan, db *duty.Database, user string) ([]control.Step, error) {
 	if err := c.carryOutReplacement(ctx, plan, db, user); err != nil {
 		return nil, control.Errorf(control.Unavailable, "%w\nNo data were deleted, but %[2]s may have no primary until this command succeeds. Run it again: mrkmctl adopt %[2]s --replace", err, o.Alias)
 	}
@@ -70,8 +93,8 @@ func (c *Commands) replace(ctx context.Context, o control.Order, user string) ([
 }
 
 func (c *Commands) carryOutReplacement(ctx context.Context, plan replacementPlan, db *duty.Database, user string) error {
-	// Every view shows this reason, also after a fault has ended the command.
-	why := fmt.Sprintf("paused by %s to replace its data (if that was interrupted, do not resume, but run on %s again: mrkmctl adopt %s --replace)",
+	// Every view shows this reason, also after a fault has ended the order.
+	why := fmt.Sprintf("paused by %s to replace its data (if that has failed, resume gives it up; to complete it, run on %s again: mrkmctl adopt %s --replace)",
 		user, c.label(c.View().Self()), plan.alias)
 	pause := holdArgs{Alias: plan.alias, User: user, Hold: state.Hold{Kind: cause.PauseOrder, Why: why}}
 	if err := c.sendAll(ctx, plan.responding(c.View().Self()), pause); err != nil {

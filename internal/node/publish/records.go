@@ -217,7 +217,8 @@ func (r *Records) SetReads(name string, primary bool) {
 	})
 }
 
-// SetPartial publishes whether the data of this node lack rows of a database. Commits wait for other nodes then.
+// SetPartial publishes whether the data of this node lack rows of a database, or are about to be replaced.
+// Commits wait for other nodes then.
 func (r *Records) SetPartial(name string, partial bool) {
 	r.change(name, func(c *nameState) { c.partial = partial })
 }

@@ -69,7 +69,7 @@ var table = []group{
 		{
 			word: string(control.Move), args: "NAME [HOST]", takes: "json dry-run for reason force", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
 			summary: "move a service to another host",
-			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica. --force accepts a HOST that would fail clients.",
+			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica. With HOST, --force accepts that it would fail clients, or that the checkpoint of the primary fails.",
 			example: "move web web-2",
 		}, {
 			word: string(control.Restart), args: "NAME", takes: "json dry-run", run: giveOrder,
@@ -226,7 +226,7 @@ var options = []reference.Flag{
 	{Name: "fail-on", Value: "SEVERITY", Words: "info warning critical", Help: "exit with 3 if a problem is at least info, warning or critical; 4: not known"},
 	{Name: "dry-run", Help: "show what would happen, and change nothing"},
 	{Name: "for", Value: "TIME", Help: "how long, such as 30m or 2h"},
-	{Name: "force", Help: "move a database to HOST even if clients would fail there; pause one although a data host is off"},
+	{Name: "force", Help: "move a database to HOST even if clients would fail there, or its checkpoint fails; pause one although a data host is off"},
 	{Name: "reason", Value: "TEXT", Help: "the reason, for other people on call"},
 	{Name: "replace", Help: "give up the data of all other hosts; they keep them aside, and copy"},
 	{Name: "yes", Help: "do not ask"},

@@ -54,6 +54,10 @@ type ServerFaults struct {
 	PausesWrites, Unexamined bool
 	// FullIn is the run of the server in which it has no room for clients.
 	FullIn string
+	// UnseenIn is the run of the server in which it serves clients, and fails each poll.
+	UnseenIn string
+	// FailsCheckpoints: it reports an error for each one.
+	FailsCheckpoints bool
 	// RefusesClients: its access rules lack the line for the application.
 	RefusesClients bool
 	// Login is the result of a new session. Open ones work.

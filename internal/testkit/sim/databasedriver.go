@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -79,6 +80,10 @@ func (d *driver) report(ctx context.Context, steps ...func() error) (r database.
 
 func (d *driver) server() *modelserver.Server { return d.servers.Servers[d.host] }
 
+func (d *driver) isUnseen() bool {
+	return d.server().Up && strconv.Itoa(d.server().Run) == d.db.faults[d.host].UnseenIn
+}
+
 // awaitAnswer waits while the server is silent.
 func (d *driver) awaitAnswer(ctx context.Context) error {
 	d.db.mu.Lock()
@@ -104,6 +109,10 @@ func (d *driver) Poll(ctx context.Context) (s database.Status, err error) {
 		if s.Up && s.RunID == d.db.faults[d.host].FullIn {
 			s.Clients.Full = "100 of 100 connections are in use"
 		}
+		if d.isUnseen() {
+			s = database.Status{SystemID: s.SystemID, Presence: s.Presence, SyncGroup: database.UnknownSyncGroup}
+			return errors.New("its socket is gone")
+		}
 		if d.server().Hung {
 			s = database.Status{SystemID: s.SystemID, History: s.History, Presence: s.Presence, Volatile: true}
 			return database.ErrHung
@@ -120,6 +129,9 @@ func (d *driver) Poll(ctx context.Context) (s database.Status, err error) {
 
 func (d *driver) HaltReplication(ctx context.Context) (database.PositionReport, error) {
 	return d.report(ctx, func() error {
+		if d.isUnseen() {
+			d.servers.Kill(d.host)
+		}
 		if err := d.servers.StartAsReplica(d.host); err != nil {
 			return err
 		}
@@ -168,6 +180,15 @@ func (d *driver) TestCommit(ctx context.Context) error {
 		return nil
 	}
 	return d.call(ctx, write, func() error { return d.servers.CommitResult(d.host, offset) })
+}
+
+func (d *driver) Checkpoint(context.Context) error {
+	return d.do(func() error {
+		if d.db.faults[d.host].FailsCheckpoints {
+			return modelserver.ErrFailed
+		}
+		return nil
+	})
 }
 
 func (d *driver) Stop(ctx context.Context) error {

@@ -116,6 +116,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 		run := strconv.Itoa(s.Database.Server(a.hosts[0]).Run)
 		serverFault(func(f *sim.ServerFaults) { f.FullIn = run })(s, a)
 	}},
+	{"the server of HOST loses its socket", func(s *databaseStory, a arguments) {
+		run := strconv.Itoa(s.Database.Server(a.hosts[0]).Run)
+		serverFault(func(f *sim.ServerFaults) { f.UnseenIn = run })(s, a)
+	}},
+	{"the server of HOST fails checkpoints", serverFault(func(f *sim.ServerFaults) { f.FailsCheckpoints = true })},
 	{"the server of HOST lacks a library", serverFault(func(f *sim.ServerFaults) { f.LacksLibrary = true })},
 	{"the data of HOST fail the audit", serverFault(func(f *sim.ServerFaults) { f.FailsAudit = true })},
 	{"the server of HOST starts slowly", serverFault(func(f *sim.ServerFaults) { f.StartsSlowly = true })},
@@ -149,6 +154,13 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: move to HOST with TEXT", aliasOrder("move")},
 	{"on HOST: restart", aliasOrder(control.Restart)},
 	{"on HOST: replace", aliasOrder(control.Replace)},
+	{"on HOST: replace, and lose the terminal after TIME", func(s *databaseStory, a arguments) {
+		s.command(func(ctx context.Context) ([]control.Step, error) {
+			ctx, cancel := context.WithTimeout(ctx, a.time)
+			defer cancel()
+			return a.hosts[0].Core().Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service})
+		})
+	}},
 	{"on HOST: preview the replacement", func(s *databaseStory, a arguments) {
 		s.command(func(ctx context.Context) ([]control.Step, error) {
 			steps, err := a.hosts[0].Core().Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service, DryRun: true})
