@@ -103,6 +103,12 @@ type Admittable interface {
 	StartAcknowledging(ctx context.Context, from Source) error
 }
 
+// Comparing is a Server that compares a replica with its primary, for [Status.Differs].
+type Comparing interface {
+	// CompareWith passes on a recent history of the primary. It runs beside other calls, and does not block.
+	CompareWith(primary History)
+}
+
 // Demotable is a Server whose status is Volatile. A kill loses what it has in memory, so the rules
 // demote it instead.
 type Demotable interface {

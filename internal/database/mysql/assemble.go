@@ -99,6 +99,7 @@ func assembleReplication(s *Server) {
 		install:         s.install,
 		primaryProblems: s.primaryProblems,
 	}
+	s.comparison = &comparison{opts: &s.Options, dir: s.dir, tasks: s.tasks}
 	s.scheduler = &scheduler{
 		opts:            &s.Options,
 		install:         s.install,
@@ -143,6 +144,7 @@ func assembleMonitoring(s *Server) {
 		process:    s.process,
 		promotions: s.promotions,
 		filters:    s.filters,
+		comparison: s.comparison,
 		semiSync:   s.semiSync,
 		readiness:  s.readiness,
 	}
@@ -172,6 +174,7 @@ func assembleMonitoring(s *Server) {
 		accounts:        s.accounts,
 		promotions:      s.promotions,
 		filters:         s.filters,
+		comparison:      s.comparison,
 		scheduler:       s.scheduler,
 		poller:          s.poller,
 	}
@@ -217,6 +220,7 @@ func assembleOperations(s *Server) {
 		connector:  s.connector,
 		accounts:   s.accounts,
 		filters:    s.filters,
+		comparison: s.comparison,
 		preflight:  s.preflight,
 		replica:    s.replica,
 	}

@@ -80,6 +80,7 @@ type copier struct {
 	connector  *connector
 	accounts   *accounts
 	filters    *filters
+	comparison *comparison
 	preflight  *copyPreflight
 	replica    *replica
 }
@@ -148,6 +149,7 @@ func (cp *copier) forgetData() {
 	cp.received.forget()
 	cp.filters.unsaved.Store(nil)
 	cp.binlog.unlogged.forget()
+	cp.comparison.forget()
 }
 
 // assignCopyID records that the running server has a new copy, before its binary log is replaced.

@@ -52,10 +52,9 @@ func (c *session) lacksOwnTransactions(ctx context.Context, source database.Sour
 		return false, nil
 	}
 	self, err := c.value(ctx, "SELECT @@global.server_id")
-	state, err2 := c.binlogState(ctx)
-	there, err3 := parseGTIDs(source.GTIDSet)
-	isLost := func(g gtid) bool { return g.server == number(self) && !covers(state, g) }
-	return slices.ContainsFunc(there, isLost), errors.Join(err, err2, err3)
+	state, err2 := c.value(ctx, "SELECT @@global.gtid_binlog_state")
+	_, err3 := parseGTIDs(source.GTIDSet)
+	return lacksOwn(state, source.GTIDSet, number(self)), errors.Join(err, err2, err3)
 }
 
 // errantFaults returns the faults of a replica on which a client has written.

@@ -250,6 +250,11 @@ var (
 			"Somebody has written on this replica, or has reset the log of the primary, so it cannot begin to follow any more",
 		Remedy: "Save what you need, and {advice}",
 	})
+	changedRows = problem.DefineFault[ownWrites](problem.FaultRow{
+		Code: "mysql-changed-rows", Title: "somebody has changed rows or tables on a replica",
+		Reason: "its rows differ from the primary's: somebody has written on this replica ({transactions})",
+		Remedy: "Save what you need, and {advice}",
+	})
 	foreignSource = problem.DefineFault[foreignChannel](problem.FaultRow{
 		Code: "mysql-foreign-source", Title: "somebody has made the server replicate from a server outside the cluster",
 		Reason: "somebody has made it replicate from {source}, so it takes the writes of that server, " +
@@ -396,6 +401,7 @@ type (
 		Primary              netip.Addr
 		Transactions, Advice string
 	}
+	ownWrites      struct{ Transactions, Advice string }
 	foreignChannel struct {
 		Source     string
 		Statements shell.Trusted

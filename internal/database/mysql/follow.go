@@ -32,6 +32,7 @@ func (s *Server) follow(ctx context.Context, own database.PositionReport, from d
 	if err := s.replica.verifyUnchanged(ctx, c, own); err != nil {
 		return err
 	}
+	s.comparison.compareWith(from.History)
 	if extra, err := c.extraTransactions(ctx, gtidSetOf(from)); err != nil {
 		return err
 	} else if extra != "" {

@@ -19,6 +19,7 @@ func (s *Server) Promote(ctx context.Context, timeline uint64, g database.SyncGr
 	defer c.close()
 	defer repeat(ctx, s.clients.killLockHolders)()
 	s.promotions.timeline.Store(timeline)
+	s.comparison.forget()
 	if err := errors.Join(s.semiSync.validate(g), s.binlog.verify(ctx, c)); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ type reconciler struct {
 	accounts        *accounts
 	promotions      *promotions
 	filters         *filters
+	comparison      *comparison
 	scheduler       *scheduler
 	poller          *poller
 
@@ -102,9 +103,9 @@ func (rc *reconciler) reconcilePrimary(ctx context.Context, c *session, st datab
 	return err
 }
 
-// reconcileReplica saves detected filters, and updates the option file and the passwords.
+// reconcileReplica saves detected filters and the reference, and updates the option file and the passwords.
 func (rc *reconciler) reconcileReplica(ctx context.Context, c *session, st database.Status) error {
-	err := rc.filters.persist()
+	err := errors.Join(rc.filters.persist(), rc.comparison.persist())
 	if st.SourceTimeline != 0 {
 		err = errors.Join(err, rc.acks.keepCurrent(ctx, c, st), rc.acks.endIfCaughtUp(ctx, c))
 	}

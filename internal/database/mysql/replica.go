@@ -189,6 +189,9 @@ func (rp *replica) haltWith(ctx context.Context, c *session) (database.PositionR
 		return database.PositionReport{}, err
 	}
 	rows, _, err := rp.promotions.read(ctx, c, st.GTIDSet)
+	if err == nil {
+		st.Differs, err = rp.status.comparison.awaitSearch(ctx, c, st)
+	}
 	if err != nil {
 		return database.PositionReport{}, err
 	}

@@ -34,6 +34,7 @@ func (s *Server) Choose(ctx context.Context, system string) error {
 	if system == "" {
 		system = s.identity.systemID()
 	}
+	s.comparison.forget()
 	// A server with an identity needs the log of its data.
 	if err := errors.Join(s.copier.assignCopyID(ctx, c), s.dir.ForgetCopy()); err != nil {
 		return err

@@ -41,10 +41,11 @@ type Server struct {
 	promotions *promotions
 
 	// What a primary and a replica need while they run.
-	filters   *filters
-	scheduler *scheduler
-	donor     *donor
-	semiSync  *semiSync
+	filters    *filters
+	comparison *comparison
+	scheduler  *scheduler
+	donor      *donor
+	semiSync   *semiSync
 
 	// Polling and reconciling.
 	readiness  *readiness
@@ -67,6 +68,7 @@ var (
 	_ database.Server      = (*Server)(nil)
 	_ database.Admittable  = (*Server)(nil)
 	_ database.Accountable = (*Server)(nil)
+	_ database.Comparing   = (*Server)(nil)
 )
 
 // tasks owns the goroutines that continue after a call has returned.
@@ -102,6 +104,9 @@ func (s *Server) HaltAfter(ctx context.Context, primaryFault string) (database.P
 	r, err := s.replica.halt(ctx, primaryFault)
 	return r, fault.DiagnoseWrite(err)
 }
+
+// CompareWith is part of [database.Comparing].
+func (s *Server) CompareWith(primary database.History) { s.comparison.compareWith(primary) }
 
 // TestCommit commits a transaction, and returns when the commit is acknowledged.
 func (s *Server) TestCommit(ctx context.Context) error { return s.promotions.testCommit(ctx) }

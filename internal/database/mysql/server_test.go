@@ -294,7 +294,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 		"CREATE EVENT test.pause ON SCHEDULE EVERY 1 SECOND DISABLE DO DELETE FROM test.numbers")
 	ticks(t, c.Hosts[0])
 
-	t.Log("the server is killed, and another host takes over, although a backup has locked it. That lacks rows, and has more transactions of its own")
+	t.Log("the server is killed, and another host takes over, although a backup has locked it. That lacks rows, and has more transactions of its own, which change no row")
 	c.Hosts[1].Stop()
 	c.Hosts[1].Must("STOP REPLICA IO_THREAD")
 	own := "SET STATEMENT gtid_domain_id = 7 FOR "
@@ -303,7 +303,7 @@ func playLife(t *testing.T, c *servertest.Cluster) {
 		c.Hosts[1].Must("SET GLOBAL super_read_only = 0")
 	}
 	for range 30 {
-		c.Hosts[1].Must(own + "CREATE DATABASE IF NOT EXISTS own")
+		c.Hosts[1].Must(own + "FLUSH STATUS")
 	}
 	for i, h := range c.Hosts {
 		if x, err := h.Server.(testServer).Examine(t.Context()); err != nil || errant.In(x.Mistake) != (i == 1) {

@@ -21,6 +21,7 @@ type statusReader struct {
 	process    *process
 	promotions *promotions
 	filters    *filters
+	comparison *comparison
 	semiSync   *semiSync
 	readiness  *readiness
 
@@ -82,7 +83,11 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 		if err := sr.filters.detect(ctx, c); err != nil {
 			return err
 		}
-		st.Differs = sr.filters.missingRows()
+		found, err := sr.comparison.find(ctx, c, *st)
+		if err != nil {
+			return err
+		}
+		st.Differs = problem.FirstOf(sr.filters.missingRows(), found)
 	}
 	r, verdict, err := sr.acks.observe(ctx, c)
 	st.UnprovenAcks = verdict == acksUnproven
@@ -106,6 +111,9 @@ func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars 
 	}
 	st.Unready = problem.FirstOf(st.Unready, lost)
 	stalled := sr.readiness.replicationFault(r)
+	if timeline != 0 && r.failsOverRows() {
+		st.Differs = problem.FirstOf(st.Differs, stalled)
+	}
 	if r.hasApplyError() {
 		st.Unready = stalled
 	} else if !r.isReceiving() { // after each takeover, a replica gets another account

@@ -25,6 +25,7 @@ type examiner struct {
 	settings  *settingsEditor
 	copies    *slotCopies
 	survey    *needsSurvey
+	damage    *damageWatch
 
 	audits audit.Repeater
 }
@@ -99,7 +100,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return x, err
 	}
 	x.Mistake = problem.FirstOf(mistake, c.scarceIDs(ctx), ex.smallDisk(ctx, c), ex.data.unreadableLostAndFound())
-	x.Mistake = slices.Concat(c.loopbackOnly(ctx), x.Mistake)
+	x.Mistake = slices.Concat(ex.damage.look(ctx, c), c.loopbackOnly(ctx), x.Mistake)
 	if row, err = c.values(ctx, 1, accessQuery); err == nil && row[0] != "" {
 		x.Access = strings.Split(row[0], "\n")
 	}

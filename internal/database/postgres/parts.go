@@ -320,6 +320,7 @@ func newUpkeepLayer(host hostLayer, config configLayer, start startLayer, change
 		settings:  config.settings,
 		copies:    start.copies,
 		survey:    upkeep.survey,
+		damage:    newDamageWatch(host.opts),
 	}
 	return upkeep
 }

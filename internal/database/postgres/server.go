@@ -42,7 +42,9 @@ var _ database.Accountable = (*Server)(nil)
 
 // Poll returns the status of the server. It changes nothing.
 func (s *Server) Poll(ctx context.Context) (database.Status, error) {
-	return s.poller.run(ctx)
+	st, err := s.poller.run(ctx)
+	st.Differs = s.examiner.damage.finding()
+	return st, err
 }
 
 // Reconcile brings what the daemon owns in the server up to date, from the last poll.
@@ -171,6 +173,7 @@ func (s *Server) Copy(ctx context.Context, from database.Source) (r database.Pos
 	}
 	_ = s.disks.writePlan(nil) // the data have their links now
 	s.follower.forgetSource()
+	s.examiner.damage.reset()
 	s.slotCopier.queueAll(ctx, from)
 	if err := s.copier.markArchived(ctx, from); err != nil {
 		s.Log.Warn("database: if this host becomes the primary, it archives a file again that the archive may refuse",

@@ -420,5 +420,8 @@ func (e *executor) queryLogEnd(host netip.Addr) {
 		begin := time.Now()
 		end, err := e.Peers.QueryLogEnd(ctx, host)
 		e.post(rules.LogEndQueried{Host: host, End: end, Err: err, Took: time.Since(begin)})
+		if server, ok := e.Server.(database.Comparing); ok && err == nil && end != nil {
+			server.CompareWith(end.History)
+		}
 	})
 }
