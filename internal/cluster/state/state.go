@@ -93,6 +93,8 @@ type stateData struct {
 	// Marks has what this host knows about the data of each of them. Earlier releases wrote none.
 	// The field has to stay before Peers, see hasCarriedMarks.
 	Marks map[string]json.RawMessage `json:"marks,omitempty"`
+	// Losses has what each of them has lost, until an operator clears it.
+	Losses map[string][]Loss `json:"losses,omitempty"`
 	// Kept is what the run that wrote the file kept for the next one.
 	Kept *Kept `json:"kept,omitempty"`
 	// Peers are the members last seen, to be tried at the next start.

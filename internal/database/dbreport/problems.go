@@ -92,6 +92,16 @@ var (
 	})
 )
 
+// Losses are the arguments of [GivenUp]. Kept is a further sentence that names the old data, or "".
+type Losses struct{ Alias, Detail, Kept string }
+
+// GivenUp stays until an operator clears it.
+var GivenUp = Define[Losses](problem.Row{
+	Code: "transactions-given-up", Severity: problem.Warning,
+	Title: "transactions of {alias} were given up on {host}", Reason: "{detail}{kept}",
+	Remedy: "Save what you need from the old data. Then run on {host}: mrkmctl clear-loss {alias}",
+})
+
 // Problems of a primary.
 var (
 	blocked = Define[problem.AliasDetail](problem.Row{

@@ -45,6 +45,33 @@ func (s *step) repairReason() string {
 	return "the primary does not continue their history"
 }
 
+// AcceptedLoss tells operators what the promotion to a timeline has given up, and where the old data lie.
+type AcceptedLoss struct {
+	Timeline uint64
+	What     string
+}
+
+// noteAcceptedLoss records what a promotion gives up by order of an operator, if anything.
+func (s *step) noteAcceptedLoss(timeline uint64) {
+	own := s.assess()
+	isOrdered := s.Orders.AcceptLoss || s.lostHosts() != nil
+	if !isOrdered || !s.mayLoseCommits() && !own.Differs {
+		return
+	}
+	what := "an operator let this host take over, although it may lack confirmed transactions"
+	if own.Differs {
+		what = "an operator let this host take over, although " + own.Why
+	} else if newest := s.LastCommitAt(); !newest.IsZero() {
+		what += " from after " + newest.Format(time.DateTime)
+	}
+	holders := "the other data hosts"
+	if last := s.Lease.Topology.Primary; last.IsValid() && last != s.cfg.Self {
+		holders = "the former primary " + last.String()
+	}
+	what += ". The old data lie on " + holders + ", where a warning names their place after a repair"
+	s.Process.AcceptedLoss = AcceptedLoss{Timeline: timeline, What: what}
+}
+
 // sightPrimary records that the server accepts writes as the primary now.
 func (s *step) sightPrimary() {
 	s.Process.LastGoodPrimary = Sighting{At: s.now, RunID: s.Server.RunID}

@@ -103,6 +103,8 @@ type ProcessState struct {
 	// nor undone a promotion since. UndonePromotions counts the latter. Both are only for operators.
 	WasReplica       bool
 	UndonePromotions uint64
+	// AcceptedLoss is what the latest takeover with an operator's order has given up. It is only for operators.
+	AcceptedLoss AcceptedLoss
 
 	// The remaining fields track calls that run beside the task, and can end in any phase.
 

@@ -225,6 +225,7 @@ func (s *step) storePromotion(reports []PositionReceived) {
 	if mayLoseCommits || len(t.SyncGroups) == 0 || s.Orders.AcceptLoss {
 		t.Lineage.Loss = t.Timeline // which also ends the floor
 	}
+	s.noteAcceptedLoss(t.Timeline)
 	if s.assess().Differs { // the other hosts have to copy these rows
 		t.Lineage.Resets = s.Data.Watermark.Lineage.resetsAfter(own.History)
 	}

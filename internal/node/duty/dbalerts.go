@@ -1,7 +1,12 @@
 package duty
 
 import (
+	"strings"
+	"time"
+
+	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/journal"
 )
@@ -12,14 +17,37 @@ type dbAlerts struct{ *dbBase }
 // discarded reports that a repair has removed transactions, confirmed or not, from this host.
 // Only histories were compared: after a reset of its log, the primary still has the rows.
 func (a dbAlerts) discarded(what string) {
-	a.Log.Warn("database: transactions were discarded", "alias", a.name, "what", what)
-	a.send(what + " were discarded, because the history of the primary lacks them")
+	a.Log.Warn("database: transactions were discarded", "alias", a.name, "what", what, "problem", dbreport.GivenUp.Code)
+	a.noteLoss(what + " were discarded, because the history of the primary lacks them")
 }
 
 // possibleLoss reports that confirmed transactions may be gone.
 func (a dbAlerts) possibleLoss(why string) {
-	a.Log.Warn("database: confirmed writes may be lost", "alias", a.name, "why", why)
-	a.send(why)
+	a.Log.Warn("database: confirmed writes may be lost", "alias", a.name, "why", why, "problem", dbreport.GivenUp.Code)
+	a.noteLoss(why)
+}
+
+// noteLoss sends an alert, and raises the problem that stays until an operator clears it.
+func (a dbAlerts) noteLoss(what string) {
+	a.State.NoteLoss(a.name, state.Loss{At: time.Now(), What: what})
+	a.send(what)
+}
+
+// problems returns the problem about the losses that no operator has cleared. oldData are the
+// directories that this host keeps aside.
+func (a dbAlerts) problems(oldData []string) []problem.Problem {
+	var losses []string
+	for _, l := range a.State.Losses(a.name) {
+		losses = append(losses, "at "+l.At.Local().Format(time.DateTime)+", "+l.What)
+	}
+	if len(losses) == 0 {
+		return nil
+	}
+	found := dbreport.Losses{Alias: a.name, Detail: strings.Join(losses, "; ")}
+	if len(oldData) > 0 {
+		found.Kept = ". This host keeps old data in " + strings.Join(oldData, ", ")
+	}
+	return []problem.Problem{dbreport.GivenUp.With(found)}
 }
 
 // orphanedCommits reports that the history of the primary lacks confirmed transactions of this host.

@@ -131,6 +131,16 @@ func (o Orders) acceptLoss(ctx context.Context, s rules.State) error {
 	return nil
 }
 
+// ClearLoss ends the warning about lost transactions, and reports whether there was one.
+func (o Orders) ClearLoss(ctx context.Context) bool {
+	if len(o.State.Losses(o.name)) == 0 {
+		return false
+	}
+	o.Journal.Add(control.Commanded(ctx, o.name, "cleared the warning about lost transactions"))
+	o.State.ClearLosses(o.name)
+	return true
+}
+
 // CanPromote returns the state of the database, and why this host cannot become the primary.
 func (o Orders) CanPromote(ctx context.Context) (rules.State, error) {
 	s := o.await(ctx, knowsDatabase)

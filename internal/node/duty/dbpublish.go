@@ -24,6 +24,7 @@ type dbPublisher struct {
 	recoveries       int // how many of rules.RecoveryState.Begun the journal has
 	undonePromotions uint64
 	syncLapsedAt     time.Time
+	acceptedLoss     rules.AcceptedLoss
 }
 
 func (p *dbPublisher) publish(s rules.State) {
@@ -52,6 +53,10 @@ func (p *dbPublisher) publish(s rules.State) {
 	if s.AsPrimary.SyncLapsedAt.After(p.syncLapsedAt) {
 		p.syncLapsedAt = s.AsPrimary.SyncLapsedAt
 		dbAlerts{p.dbBase}.syncLapse()
+	}
+	if s.Process.AcceptedLoss != p.acceptedLoss {
+		p.acceptedLoss = s.Process.AcceptedLoss
+		dbAlerts{p.dbBase}.possibleLoss(p.acceptedLoss.What)
 	}
 	if partial := s.ConfirmsNothing() || s.LeavesSyncGroup(p.config); partial != p.isPartial {
 		p.isPartial = partial

@@ -131,7 +131,8 @@ func (db *Database) problems() []problem.Problem {
 	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
 		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
 	}
-	return slices.Concat(all, db.runner.Problems(), db.sideCheck.problems(), db.stopOrder.failure.Problems(), db.endings.problems())
+	return slices.Concat(all, db.runner.Problems(), db.sideCheck.problems(), db.stopOrder.failure.Problems(), db.endings.problems(),
+		dbAlerts{db.dbBase}.problems(db.examiner.known().Earlier))
 }
 
 // serverRun returns the [problem.Problem.Run] of the server, "" while it is down.

@@ -41,6 +41,13 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "this host has no database %s", alias)
 	}
+	if order == control.ClearLoss { // it changes no server, so a pause does not matter
+		text := "this host has no warning about lost transactions"
+		if db.Orders().ClearLoss(ctx) {
+			text = "the warning about lost transactions is cleared. No data were deleted"
+		}
+		return []control.Step{{Alias: alias, Text: text}}, nil
+	}
 	if err := c.refusePaused(alias); err != nil {
 		return nil, err
 	}

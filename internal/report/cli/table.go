@@ -123,6 +123,11 @@ var table = []group{
 			detail:  "Hosts that are gone may have newer transactions.",
 			example: "accept-loss db",
 		}, {
+			word: "clear-loss", args: "NAME", takes: "json", run: orderDatabase,
+			summary: "end the warning of this host about lost transactions",
+			detail:  "It deletes no data.",
+			example: "clear-loss db",
+		}, {
 			word: "promote", args: "NAME [LOST]", takes: "json", run: promote,
 			summary: "promote this host, even with takes-over: false",
 			detail:  "LOST are the addresses of the hosts that are lost for good, with commas.",

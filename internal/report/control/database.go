@@ -17,6 +17,8 @@ const (
 	Rebuild DatabaseOrder = "rebuild"
 	// AcceptLoss lets this host take over although others may have transactions that it lacks.
 	AcceptLoss DatabaseOrder = "accept-loss"
+	// ClearLoss ends the warning of this host about transactions that were lost or discarded.
+	ClearLoss DatabaseOrder = "clear-loss"
 	// Promote makes this host the primary, also if it never takes over by itself. It has a method of its own.
 	Promote DatabaseOrder = "promote"
 )
@@ -24,7 +26,7 @@ const (
 func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, error) {
 	order := DatabaseOrder(r.PathValue("order"))
 	switch order {
-	case Adopt, Rebuild, AcceptLoss:
+	case Adopt, Rebuild, AcceptLoss, ClearLoss:
 		steps, err := h.node.OrderDatabase(r.Context(), r.PathValue("alias"), order)
 		return stepsOf(steps), err
 	case Promote:
@@ -35,7 +37,7 @@ func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, er
 		steps, err := h.node.Promote(r.Context(), r.PathValue("alias"), body.Lost)
 		return stepsOf(steps), err
 	}
-	return nil, Errorf(NotFound, "no order %s: expected adopt, rebuild, accept-loss or promote", order)
+	return nil, Errorf(NotFound, "no order %s: expected adopt, rebuild, accept-loss, clear-loss or promote", order)
 }
 
 // OrderDatabase sends an order about the data of an alias on this host, and returns what follows from it.

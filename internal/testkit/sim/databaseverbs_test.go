@@ -141,6 +141,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 
 	{"on HOST: adopt", databaseOrder(control.Adopt)},
 	{"on HOST: accept-loss", databaseOrder(control.AcceptLoss)},
+	{"on HOST: clear-loss", databaseOrder(control.ClearLoss)},
 	{"on HOST: rebuild", databaseOrder(control.Rebuild)},
 	{"on HOST: recover the arbiter without HOST and HOST", func(s *databaseStory, a arguments) {
 		if err := a.hosts[0].Core().RecoverArbiter(s.t.Context(), addresses(a.hosts[1:])); err != nil {
