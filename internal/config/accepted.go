@@ -105,6 +105,8 @@ func (l *loader) savedSecret(v tree.Value, path, secret string) {
 		l.Warning(v.Place, v.Key, "%s was saved with a byte order mark, and hosts with an earlier version take it for a part of the secret: save it as plain UTF-8 when all hosts have this version", path)
 	case saved != "":
 		l.Warning(v.Place, v.Key, "%s was saved %s, which belongs to the secret: hosts with the same text in plain UTF-8 have another one, so save it again; %s", path, saved, rotation)
+	case strings.ContainsRune(secret, 0) && utf8.ValidString(secret): // random bytes are not valid
+		l.Warning(v.Place, v.Key, "%s %s; %s", path, textfile.ErrZeroByte, rotation)
 	case textfile.InQuotes(secret) || len(secret) > 2 && strings.IndexByte(`"'`, secret[0]) >= 0 && secret[0] == secret[len(secret)-1]:
 		l.Warning(v.Place, v.Key, "%s has quotes around the text, which belong to the secret: hosts where the file has none have another one; %s", path, rotation)
 	case strings.Contains(secret, "\n") && utf8.ValidString(secret):

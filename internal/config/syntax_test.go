@@ -129,13 +129,13 @@ func TestAliasesWithinBounds(t *testing.T) {
 func TestNotAText(t *testing.T) {
 	for text, want := range map[string]string{
 		"port: 53\nhost: \xff": "f:2:7: not UTF-8 (byte 0xff)",
-		"port: 53\nhöst: \x00": "f:2:7: control character U+0000 is not allowed",
+		"port: 53\nhöst: \x01": "f:2:7: control character U+0001 is not allowed",
 		"a: 1\rb: 2\n":         "f:1:5: control character U+000D is not allowed",
 		"a: \x1b[2J":           "f:1:4: control character U+001B is not allowed",
 		"a: \u2028":            "f:1:4: control character U+2028 is not allowed",
 		"\ufeffprot: 1\n":      `prot: unknown key, did you mean "port"?`,
 		"a\ufeff: 1\n":         "f:1:2: control character U+FEFF is not allowed",
-		"\xfe\xffp\x00o\x00r":  "f:1:1: not UTF-8 (byte 0xfe): save the file as UTF-8",
+		"p\x00o\x00r\x00t\x00": "f:1:2: has a zero byte, as in UTF-16 without a byte order mark: save the file as UTF-8",
 	} {
 		if _, err := Parse("f", []byte(text), testOptions()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)

@@ -139,6 +139,9 @@ func Parse(path string, data []byte, rules Rules) (hosts Names, bad []tree.Probl
 				more++
 				return
 			}
+			if zero := strings.IndexByte(line, 0); zero >= 0 {
+				offset, err = zero, textfile.ErrZeroByte
+			}
 			at := len([]rune(line[:offset])) + 1
 			bad = append(bad, tree.Problem{File: path, Line: number, Column: at, Message: tree.Printable(textfile.Explain(err.Error()))})
 		}

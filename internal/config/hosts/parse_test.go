@@ -122,3 +122,10 @@ func TestMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestUTF16WithoutMark(t *testing.T) {
+	hosts, bad, _ := Parse("hosts", []byte(strings.Join(strings.Split("10.0.0.1 nas\n", ""), "\x00")), Rules{})
+	if hosts.Len() > 0 || len(bad) == 0 || bad[0].String() != "hosts:1:2: "+textfile.ErrZeroByte.Error() {
+		t.Errorf("%d names, mistakes: %v", hosts.Len(), bad)
+	}
+}

@@ -68,6 +68,9 @@ func (r *Report) checkText(src *Source) bool {
 		case c == utf8.RuneError && size == 1:
 			r.Problem(at, "", "not UTF-8 (byte 0x%02x): save the file as UTF-8", src.text[i])
 			return false
+		case c == 0:
+			r.Problem(at, "", "%s", Own(textfile.ErrZeroByte.Error()))
+			return false
 		case c == '\n':
 			line, col = line+1, 0
 		case c == '\t':

@@ -12,23 +12,21 @@ import (
 func TestDecode(t *testing.T) {
 	const want = "host: a\nport: 53\n"
 	for name, saved := range map[string]string{
-		"UTF-8":                      want,
-		"byte order mark":            "\xef\xbb\xbfhost: a\nport: 53\n",
-		"Windows":                    "host: a\r\nport: 53\r\n",
-		"Windows, byte order mark":   "\xef\xbb\xbfhost: a\r\nport: 53\r\n",
-		"old Macintosh":              "host: a\rport: 53\r",
-		"end of file of DOS":         "host: a\r\nport: 53\r\n\x1a",
-		"UTF-16LE":                   encode(binary.LittleEndian, "\ufeffhost: a\r\nport: 53\r\n"),
-		"UTF-16BE":                   encode(binary.BigEndian, "\ufeffhost: a\nport: 53\n"),
-		"UTF-16LE, no mark":          encode(binary.LittleEndian, want),
-		"UTF-16BE, no mark, Windows": encode(binary.BigEndian, "host: a\r\nport: 53\r\n"),
+		"UTF-8":                    want,
+		"byte order mark":          "\xef\xbb\xbfhost: a\nport: 53\n",
+		"Windows":                  "host: a\r\nport: 53\r\n",
+		"Windows, byte order mark": "\xef\xbb\xbfhost: a\r\nport: 53\r\n",
+		"old Macintosh":            "host: a\rport: 53\r",
+		"end of file of DOS":       "host: a\r\nport: 53\r\n\x1a",
+		"UTF-16LE":                 encode(binary.LittleEndian, "\ufeffhost: a\r\nport: 53\r\n"),
+		"UTF-16BE":                 encode(binary.BigEndian, "\ufeffhost: a\nport: 53\n"),
 	} {
 		if got := string(Decode([]byte(saved))); got != want {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
-	for _, other := range []string{"", "\r\r\n", "\xff\xfe\x00", "\xff\xfe\x00\xd8", "caf\xe9\n", "\x00\x00\x00\x00", "a\x00"} {
-		if got := string(Decode([]byte(other))); got != other && other != "\r\r\n" {
+	for _, other := range []string{"", "caf\xe9\n", "\x00\x00\x00\x00", encode(binary.LittleEndian, want), encode(binary.BigEndian, want)} {
+		if got := string(Decode([]byte(other))); got != other {
 			t.Errorf("%q: got %q", other, got)
 		}
 	}

@@ -70,6 +70,11 @@ func (r *reader) file(f File, depth int) {
 	for i := 0; i < len(lines) && !r.full; i++ {
 		at := Place{f.Path, i + 1}
 		line := decomment(lines[i])
+		if strings.ContainsRune(line, 0) {
+			r.lose(at, "", "%s", textfile.ErrZeroByte)
+			r.full, r.tree = true, builder{}
+			return
+		}
 		if plain := strings.Map(ordinary, line); plain != line {
 			r.remark(at, "", "a special space, as web pages have it, is read as an ordinary one; keepalived takes it for a part of the word")
 			line = plain
