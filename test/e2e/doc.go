@@ -82,7 +82,7 @@
 //
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestRandomFaults -clusters 4 -minutes 8
 //
-// TestTwin gives the same files and events to an earlier release and to the present programs, and compares what clients get.
+// TestTwin gives the same files and events to the last release and to the present programs, and compares what clients get.
 // testdata/twin/README.md has the format of its stories.
 //
 //	go test -v ./test/e2e -run TestTwin

@@ -24,7 +24,7 @@ import (
 // twinAddresses are the hosts of each story. The clients are on the bridge.
 var twinAddresses = map[string]string{"a": "10.0.0.11", "b": "10.0.0.12"}
 
-// twinConfig begins each murakumo.yml. Every release has to accept it.
+// twinConfig begins each murakumo.yml. The last release has to accept it, too.
 const twinConfig = `auth-key: a key for this test
 host: $ADDRESS, $HOST
 initial-nodes: 10.0.0.11

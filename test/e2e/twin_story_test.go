@@ -12,10 +12,13 @@ import (
 
 const differencesPath = "testdata/twin/differences.yml"
 
+// newStory is the line of a story whose files the last release refuses.
+const newStory = "new in this release"
+
 // A story is one file of testdata/twin: events with their answers, and the files of the hosts.
 type story struct {
 	name, path string
-	since      string // the first release that accepts the files; "": each one
+	isNew      bool // the last release refuses the files
 	steps      []step
 	files      []txtar.File
 }
@@ -30,8 +33,7 @@ type step struct {
 // A difference is a change of behaviour that we want.
 type difference struct {
 	Reason    string
-	Changelog string   // words of its line in CHANGELOG.md
-	Releases  []string // the releases that behave the old way
+	Changelog string // words of its line in CHANGELOG.md
 	// Stories has the old answers by story, event and question.
 	Stories map[string]map[string]map[string]string
 }
@@ -57,10 +59,8 @@ func readStory(t *testing.T, path string) story {
 		left, answer, hasAnswer := strings.Cut(oneLine(line), " => ")
 		switch isQuestion := strings.HasPrefix(line, " "); {
 		case left == "" || left[0] == '#':
-		case strings.HasPrefix(left, "since "):
-			if s.since = strings.TrimPrefix(left, "since "); age(s.since) < 0 {
-				t.Fatalf("%s:%d: %s is no release", path, i+1, s.since)
-			}
+		case left == newStory:
+			s.isNew = true
 		case isQuestion && hasAnswer && len(s.steps) > 0:
 			s.steps[len(s.steps)-1].ask(left, answer)
 		case !isQuestion && shellLine.MatchString(left):

@@ -12,13 +12,12 @@ import (
 	"time"
 
 	"murakumo/internal/testkit/compat"
-	"murakumo/internal/testkit/needs"
 )
 
 // presentPrograms is the name of the working tree among the releases.
 const presentPrograms = "present"
 
-// TestTwin: the same files meet the same events under an earlier release and under the present
+// TestTwin: the same files meet the same events under the last release and under the present
 // programs. Both have to give the answers of the story, except for the listed differences. So nobody
 // can fit a story to a change without listing that change. testdata/twin/README.md has the words.
 func TestTwin(t *testing.T) {
@@ -38,30 +37,23 @@ func TestTwin(t *testing.T) {
 	}
 	var twins sync.WaitGroup
 	twins.Go(func() { tellAll(presentPrograms, binaries) })
-	for _, r := range slices.Backward(compat.Releases) {
-		tellAll(r.Name, func(t *testing.T) string {
-			if r != compat.Last() {
-				needs.OnlySoak(t)
-			}
-			return binariesOf(t, r)
-		})
-	}
+	tellAll(compat.Last().Name, func(t *testing.T) string { return binariesOf(t, compat.Last()) })
 	twins.Wait()
 }
 
 // tell lets the events of a story happen to the programs of a release, and checks each answer.
 func tell(t *testing.T, s story, release, bin string, differences []difference) {
 	w := newTwin(t, s, bin)
-	if s.since != "" && age(release) > age(s.since) {
+	if s.isNew && release != presentPrograms {
 		if w.shell(w.hosts["a"], "mrkmctl -t murakumo.yml") == "0" {
-			t.Fatalf("the story begins with %q, but %s accepts its file", "since "+s.since, release)
+			t.Fatalf("the story begins with %q, but %s accepts its file", newStory, release)
 		}
 		return
 	}
 	for _, st := range s.steps {
 		want := maps.Clone(st.answers)
 		for _, d := range differences {
-			if slices.Contains(d.Releases, release) {
+			if release != presentPrograms {
 				maps.Copy(want, d.Stories[s.name][st.event])
 			}
 		}
@@ -94,32 +86,22 @@ func whatToDo(release string) string {
 	return "The release differs from the story, or a listed difference does not occur: see " + differencesPath + "."
 }
 
-// age returns how many releases are newer than this one, and -1 for the present programs.
-func age(release string) int {
-	i := slices.IndexFunc(compat.Releases, func(r compat.Release) bool { return r.Name == release })
-	if i < 0 {
-		return -1
-	}
-	return len(compat.Releases) - 1 - i
-}
-
 // TestTwinDifferences: each listed difference has a reason, differs from its story, and is in the
-// changelog where an operator of those releases reads it. It needs no sandbox.
+// changelog above the part of the last release. It needs no sandbox.
 func TestTwinDifferences(t *testing.T) {
 	changelog, err := os.ReadFile(filepath.Join(top(t), "CHANGELOG.md"))
 	must(t, err)
+	coming, _, found := strings.Cut(string(changelog), "\n## "+compat.Last().Name)
+	if !found {
+		t.Fatalf("CHANGELOG.md has no part for %s", compat.Last().Name)
+	}
 	stories := readStories(t)
 	for _, d := range readDifferences(t) {
-		if d.Reason == "" || d.Changelog == "" || len(d.Releases) == 0 || len(d.Stories) == 0 {
-			t.Errorf("a difference needs reason, changelog, releases and stories: %+v", d)
+		if d.Reason == "" || d.Changelog == "" || len(d.Stories) == 0 {
+			t.Errorf("a difference needs reason, changelog and stories: %+v", d)
 		}
-		for _, release := range d.Releases {
-			later, _, found := strings.Cut(string(changelog), "\n## "+release+" ")
-			if !found || age(release) < 0 {
-				t.Errorf("%q: %s is no release", d.Changelog, release)
-			} else if !strings.Contains(oneLine(later), oneLine(d.Changelog)) {
-				t.Errorf("CHANGELOG.md does not say %q above the part of %s", d.Changelog, release)
-			}
+		if !strings.Contains(oneLine(coming), oneLine(d.Changelog)) {
+			t.Errorf("CHANGELOG.md does not say %q above the part of %s", d.Changelog, compat.Last().Name)
 		}
 		for name, events := range d.Stories {
 			for event, answers := range events {

@@ -12,18 +12,14 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestUpgradeManyLeases: three hosts with forty exclusive aliases are upgraded from a release, one after the other, and back. In each
+// TestUpgradeManyLeases: three hosts with forty exclusive aliases are upgraded from the last release, one after the other, and back. In each
 // mix of releases, promises keep the leases, and all aliases move when their host stops.
 func TestUpgradeManyLeases(t *testing.T) {
 	needs.OnlySoak(t)
 	parallel(t)
-	compat.Each(t, testUpgradeManyLeases)
-}
-
-func testUpgradeManyLeases(t *testing.T, r compat.Release) {
-	const aliases = 40 // more than a voter of an earlier release gets at once
+	const aliases = 40
 	needs.Root(t)
-	released, present := binariesOf(t, r), binaries(t)
+	released, present := binariesOf(t, compat.Last()), binaries(t)
 	l := newLab(t)
 	var all []*host
 	for i, priority := range []string{"master", "secondary", "backup"} {

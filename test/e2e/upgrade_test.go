@@ -24,19 +24,12 @@ const ledgerVIP = "10.0.0.101"
 // takeover is more than takeover-after and the lease of the hosts.
 const takeover = 4 * time.Second
 
-// TestUpgrade: three hosts are upgraded from a release to the present programs, one after the other, and back. Both
+// TestUpgrade: three hosts are upgraded from the last release to the present programs, one after the other, and back. Both
 // virtual IPs stay where they are, and never are on two hosts. Each host answers DNS all the time.
 func TestUpgrade(t *testing.T) {
 	parallel(t)
-	compat.Each(t, testUpgrade)
-}
-
-func testUpgrade(t *testing.T, r compat.Release) {
-	if r != compat.Last() {
-		needs.OnlySoak(t)
-	}
 	needs.Root(t)
-	released, present := binariesOf(t, r), binaries(t)
+	released, present := binariesOf(t, compat.Last()), binaries(t)
 	l := newLab(t)
 	var all []*host
 	for i, priority := range []string{"master", "secondary", "backup"} {

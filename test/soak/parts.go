@@ -141,7 +141,7 @@ var parts = []part{
 		steps: []step{{packages: words("./test/e2e/keepalived"), flags: words("-parallel 10")}},
 	},
 	{
-		name: "upgrades", summary: "each earlier release: its files, its behaviour, and upgrades under clients and writers, there and back",
+		name: "upgrades", summary: "the last release: what it offered, its behaviour, and upgrades under clients and writers, there and back",
 		downloads: [][]string{releases},
 		steps: []step{
 			{packages: words("./internal/testkit/compat")},

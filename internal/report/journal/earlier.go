@@ -6,7 +6,7 @@ import (
 	"murakumo/internal/core/cause"
 )
 
-// Releases before e880935e recorded parts of a command only in words. Their sentences cannot change
+// Releases before 0.10 recorded parts of a command only in words. Their sentences cannot change
 // any more, so this file may read them.
 
 const (

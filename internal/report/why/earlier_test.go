@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/core/cause"
 	"murakumo/internal/report/journal"
+	"murakumo/internal/testkit/compat"
 )
 
 // TestEarlierSentences: journals of the first release are explained as if they had codes.
@@ -38,7 +39,8 @@ func TestEarlierSentences(t *testing.T) {
 
 // TestEarlierJournals: what each release has written shows its takeovers, and each has a cause.
 func TestEarlierJournals(t *testing.T) {
-	for _, release := range []string{"eae21e5", "e652b9af", "99d0c34f", "e880935e"} {
+	for _, r := range compat.Releases {
+		release := r.Name
 		entries, err := journal.Read("../../testkit/compat/testdata/" + release + "/journal.jsonl")
 		if err != nil {
 			t.Fatal(err)

@@ -434,7 +434,7 @@ func (r *replay) noteDetail(e *Event) {
 func (r *replay) release(e *Event) Reason {
 	c, why := e.Entry.Cause, Reason{Code: Unknown, Node: r.node}
 	order := e.Entry.Order
-	if order == "" && c.Is(cause.Drained) && r.orders[r.lastOrder] != nil { // releases before e880935e did not record it
+	if order == "" && c.Is(cause.Drained) && r.orders[r.lastOrder] != nil { // releases before 0.10 did not record it
 		order = r.lastOrder
 	}
 	switch {

@@ -195,10 +195,14 @@ func (w *world) request(method, path, body string) {
 	}
 	name := strings.TrimSpace("api " + method + " " + path + " " + body)
 	w.seen.add("%s: status %d", name, status)
-	if path == "/v1/configuration" {
-		return // as mrkmctl -y
+	note := w.seen.json
+	switch path {
+	case "/v1/configuration": // as mrkmctl -y
+		return
+	case "/v1/incidents": // which events form one incident depends on time
+		note = w.seen.fields
 	}
-	if err := w.seen.json(name, []byte(w.hide(text))); err != nil {
+	if err := note(name, []byte(w.hide(text))); err != nil {
 		w.t.Error(err)
 	}
 }
@@ -270,6 +274,7 @@ func (w *world) look() {
 	w.table()
 	w.metrics() // app is down until it reports, so there is a problem
 	w.change()
+	w.request("GET", "/v1/incidents", "")
 	w.restart()
 	w.metrics()
 

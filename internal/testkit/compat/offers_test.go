@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ const runs = 6
 // programs are those of a release.
 var programs = []string{"murakumo", "mrkmctl", "murakumo-ec2"}
 
-// TestOffers compares what the present programs offer with what each release offered.
+// TestOffers compares what the present programs offer with what the last release offered.
 func TestOffers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs the programs")
@@ -30,42 +31,32 @@ func TestOffers(t *testing.T) {
 		return
 	}
 	const source = "../../.."
-	var promised []string
-	for _, r := range Releases {
-		for line := range strings.Lines(string(r.File(t, "surface.txt"))) {
+	bin := Build(t, source, programs...)
+	now := surface(t, source, bin, promised(t))
+	maps.Copy(now, cluster(t, bin).seen)
+	last := Last()
+	for line := range strings.Lines(string(last.File(t, "surface.txt")) + string(last.File(t, "cluster.txt"))) {
+		if line = strings.TrimSuffix(line, "\n"); !now[line] && !corrected[line] {
+			t.Errorf("the release had this, and the present code does not: %s%s", line, now.near(line))
+		}
+	}
+}
+
+// promised returns the log messages that are recorded. The manual may drop one, the daemon may not.
+func promised(t *testing.T) (messages []string) {
+	files, _ := filepath.Glob("testdata/*/surface.txt") // the pattern is valid
+	for _, file := range files {
+		for line := range strings.Lines(read(t, file)) {
 			if message, found := strings.CutPrefix(strings.TrimSpace(line), "message "); found {
-				promised = append(promised, message) // the manual may drop one, the daemon may not
+				messages = append(messages, message)
 			}
 		}
 	}
-	bin := Build(t, source, programs...)
-	now := surface(t, source, bin, promised)
-	maps.Copy(now, cluster(t, bin).seen)
-	Each(t, func(t *testing.T, r Release) {
-		for line := range strings.Lines(string(r.File(t, "surface.txt")) + string(r.File(t, "cluster.txt"))) {
-			if line = strings.TrimSuffix(line, "\n"); !now[line] && !corrected[line] {
-				t.Errorf("the release had this, and the present code does not: %s%s", line, now.near(line))
-			}
-		}
-	})
+	return messages
 }
 
-// corrected are lines of a release that were mistakes. Each needs a line in CHANGELOG.md, and a reason.
-var corrected = map[string]bool{
-	// Debian 13 warned about the folder. /lib is a link to /usr/lib, so the file has both names.
-	"file /lib/systemd/system/murakumo.service": true,
-
-	// no-backend begins after 1 s, so all three hosts have it by then. A finding of several hosts has no host.
-	"api GET /v1/doctor.findings[].host = server-1": true,
-
-	// e652b9af had these by mistake. The releases before and after it agree, and only one value can be right.
-	"api GET /v1/proxies.proxies[q].backends[127.0.0.1:$SERVICE].status = sick":                                          true,
-	"api GET /v1/why/db.problems = <nil>":                                                                                true,
-	"hooks of a standby after its restart = args demote 127.0.9.3 ledger inactive, args promote 127.0.9.3 ledger active": true,
-	"make ARCHES = $(shell $(GO) env GOHOSTARCH)":                                                                        true,
-	"murakumo -H 127.0.0.1,a -K 0123456789abcdef --port=x: exit 6":                                                       true,
-	"murakumo -K 0123456789abcdef -A a,x: exit 6":                                                                        true,
-}
+// corrected are lines of the last release that no longer hold, on purpose. Each needs a line in CHANGELOG.md, and a reason.
+var corrected = map[string]bool{}
 
 // lines are what somebody may rely on. A fact is `path = value`, or `path (type)` if the value differs each time. The length of a
 // list is a fact, too: an answer that gets longer is another one, and null is no empty list.

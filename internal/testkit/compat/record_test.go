@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// record writes the folder of a release.
+// record writes the folder of a release. It takes over the log messages of the release before, whose lines can go then.
 func record(t *testing.T, name string) {
 	i := slices.IndexFunc(Releases, func(r Release) bool { return r.Name == name })
 	if i < 0 {
@@ -21,7 +21,7 @@ func record(t *testing.T, name string) {
 	}
 	source := Releases[i].Source(t)
 	bin := Build(t, source, programs...)
-	files := map[string][]byte{"surface.txt": surface(t, source, bin, documented(t, source)).text()}
+	files := map[string][]byte{"surface.txt": surface(t, source, bin, append(documented(t, source), promised(t)...)).text()}
 	var same lines
 	for range runs {
 		if !t.Run("cluster", func(t *testing.T) {

@@ -14,16 +14,17 @@ type Release struct{ Name, Commit string }
 
 // Releases are all of them, the oldest first. The script download reads the commits here.
 var Releases = []Release{
-	{"eae21e5", "eae21e58fe9e1c93aa7d9d135b488011e3087827"},
-	{"e652b9af", "e652b9af8b64e12491537ac820bda26d3bc90d45"},
-	{"99d0c34f", "99d0c34fe3db27fdf3acdbeaedac764cc98587eb"},
-	{"e880935e", "e880935e392def1fa3ef9cdbdb44e860f4a23a9f"},
+	{"0.7", "eae21e58fe9e1c93aa7d9d135b488011e3087827"},
+	{"0.8", "e652b9af8b64e12491537ac820bda26d3bc90d45"},
+	{"0.9", "99d0c34fe3db27fdf3acdbeaedac764cc98587eb"},
+	{"0.10", "e880935e392def1fa3ef9cdbdb44e860f4a23a9f"},
+	{"0.11", "37f6e20b47cdd27dd9d2217d362be87e9db35dd7"},
 }
 
-// Last returns the newest release.
+// Last returns the newest release. Its hosts work together with those of the present code.
 func Last() Release { return Releases[len(Releases)-1] }
 
-// Each runs a subtest for each release.
+// Each runs a subtest for each release. What any of them has stored still opens.
 func Each(t *testing.T, test func(*testing.T, Release)) {
 	for _, r := range Releases {
 		t.Run(r.Name, func(t *testing.T) { test(t, r) })

@@ -62,7 +62,7 @@ const unpacked = 15 * time.Second
 // and return. The primary stays where it is, and no confirmed row is lost. After each way, another host can take over.
 func TestRollingUpgrade(t *testing.T) {
 	needs.OnlySoak(t)
-	last := once(t, compat.Last().Name, func(dir string) { build(t, compat.Last().Source(t), "v1.0.0", "deb", "amd64", dir) })
+	last := once(t, compat.Last().Name, func(dir string) { build(t, compat.Last().Source(t), "v"+compat.Last().Name, "deb", "amd64", dir) })
 	debs := map[string]string{"last": one(t, last+"/*.deb"), "present": uncompressed(t)}
 	for _, p := range products {
 		t.Run(p.name, func(t *testing.T) {

@@ -1,4 +1,4 @@
-# One of the hosts that TestOffers starts. Every release since the first has to accept this file.
+# One of the hosts that TestOffers starts. The last release has to accept this file.
 auth-key: a key for these recordings
 host: $ADDR, $HOST, 30
 initial-nodes: 127.0.9.1, 127.0.9.2, 127.0.9.3
