@@ -76,7 +76,8 @@ package release: export ZSTD := $(ZSTD)
 .PHONY: package
 package: toolchain $(NFPM)
 	@set -e; \
-	export MAINTAINER='$(MAINTAINER)' PACKAGE_VERSION=$$(packaging/version $(VERSION)); \
+	PACKAGE_VERSION=$$(packaging/source package $(VERSION)); \
+	export MAINTAINER='$(MAINTAINER)' PACKAGE_VERSION; \
 	for arch in $$(printf '%s\n' $$($(GO) env GOHOSTARCH) $(ARCHES) | sort -u); do \
 	  echo "compiling for $$arch"; \
 	  CGO_ENABLED=0 GOARCH=$$arch $(GO) build -trimpath -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)' -o $(BIN)/$$arch/ ./cmd/murakumo ./cmd/mrkmctl ./cmd/murakumo-ec2; \
@@ -90,7 +91,7 @@ package: toolchain $(NFPM)
 	packaging/deb/compress $$(find $(PACKAGES) -name 'murakumo_*.deb'); \
 	$(GO) run ./packaging/rpm $$(find $(PACKAGES) -name 'murakumo-*.rpm')
 
-# Everything that people download, in bin/release, from a commit with a tag or an archive of one. Nothing is
+# Everything that people download, in bin/release, from the commit of a release or an archive of it. Nothing is
 # uploaded: docs/contributing/release.md has the steps before and after.
 RELEASE ?= $(BIN)/release
 .PHONY: release

@@ -14,8 +14,9 @@ import (
 
 var (
 	// manualEntry matches what nfpm.yaml takes from the manual: a pattern of files or a tree, and its place.
-	manualEntry = regexp.MustCompile(`src: "\$\{REFERENCE\}/(doc/[^"]*)", dst: ([^,}]*)`)
-	picture     = regexp.MustCompile(`!\[[^\]]*\]\(([^) ]+)|<img [^>]*src="([^"]+)`)
+	manualEntry   = regexp.MustCompile(`src: "\$\{REFERENCE\}/(doc/[^"]*)", dst: ([^,}]*)`)
+	linkOrPicture = regexp.MustCompile(`\]\(([^) ]+)|<img [^>]*src="([^"]+)`)
+	codeBlock     = regexp.MustCompile("(?s)```.*?```")
 )
 
 // packagedManual returns the files of the manual by their paths in a package.
@@ -27,12 +28,8 @@ func packagedManual(t *testing.T) map[string]string {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	list, err := os.ReadFile("nfpm.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
 	files := map[string]string{}
-	for _, entry := range manualEntry.FindAllStringSubmatch(string(list), -1) {
+	for _, entry := range manualEntry.FindAllStringSubmatch(read(t, "nfpm.yaml"), -1) {
 		sources, _ := filepath.Glob(filepath.Join(dir, entry[1]))
 		for _, source := range sources {
 			base := source
@@ -51,24 +48,42 @@ func packagedManual(t *testing.T) map[string]string {
 	return files
 }
 
-// The packages have each picture that one of their pages shows.
-func TestPictures(t *testing.T) {
-	files, count := packagedManual(t), 0
+// Each link and each picture of a packaged page leads to a file of the package.
+func TestPackagedLinks(t *testing.T) {
+	files := packagedManual(t)
+	if files["/usr/share/doc/murakumo/CHANGELOG.md"] == "" {
+		t.Error("the links of the changelog are not those for a package")
+	}
+	count := 0
 	for page, source := range files {
 		if path.Ext(page) != ".md" {
 			continue
 		}
-		text, err := os.ReadFile(source)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, link := range picture.FindAllStringSubmatch(string(text), -1) {
-			if count++; files[path.Join(path.Dir(page), link[1]+link[2])] == "" {
-				t.Errorf("%s shows %s, which the packages lack", page, link[1]+link[2])
+		for _, link := range linkOrPicture.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, source), ""), -1) {
+			target, _, _ := strings.Cut(link[1]+link[2], "#")
+			if target == "" || strings.Contains(target, ":") {
+				continue // in this page, or on another site
+			}
+			count++
+			isPackaged := files[path.Join(path.Dir(page), target)] != ""
+			if path.IsAbs(target) {
+				isPackaged = strings.Contains(read(t, "nfpm.yaml"), "dst: "+target+"}")
+			}
+			if !isPackaged {
+				t.Errorf("%s leads to %s, which the packages lack", page, target)
 			}
 		}
 	}
 	if count == 0 {
-		t.Error("no page has a picture")
+		t.Error("no page has a link")
 	}
+}
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
 }

@@ -55,7 +55,6 @@ contents:
   - {src: "${REFERENCE}/doc/*.svg", dst: /usr/share/doc/murakumo/, expand: true}
   - {type: tree, src: "${REFERENCE}/doc/examples", dst: /usr/share/doc/murakumo/examples, expand: true}
   - {type: tree, src: "${REFERENCE}/doc/packaging", dst: /usr/share/doc/murakumo/packaging, expand: true}
-  - {src: CHANGELOG.md, dst: /usr/share/doc/murakumo/CHANGELOG.md}
   - {src: "${REFERENCE}/third-party-licenses", dst: /usr/share/doc/murakumo/third-party-licenses, expand: true}
   - {src: LICENSE, dst: /usr/share/doc/murakumo/copyright, packager: deb}
   - {src: "${REFERENCE}/changelog.Debian.gz", dst: /usr/share/doc/murakumo/changelog.Debian.gz, expand: true, packager: deb}

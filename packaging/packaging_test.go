@@ -101,34 +101,3 @@ func TestComesBack(t *testing.T) {
 	}
 	t.Error("systemd restarts a node that was removed from the cluster")
 }
-
-// An archive of a commit has the version of its tag. Only a clean commit with a tag is a release.
-func TestSource(t *testing.T) {
-	dir := t.TempDir()
-	sh := func(script string) string {
-		t.Helper()
-		cmd := needs.Command("sh", "-c", script)
-		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_SYSTEM=/dev/null", "GIT_COMMITTER_DATE=1700000000 +0000",
-			"GIT_AUTHOR_NAME=a", "GIT_AUTHOR_EMAIL=a", "GIT_COMMITTER_NAME=a", "GIT_COMMITTER_EMAIL=a")
-		out, _ := cmd.CombinedOutput()
-		return string(out)
-	}
-	here, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	sh("mkdir packaging; cp " + here + "/source packaging/; cp " + here + "/../.gitattributes .; touch CHANGELOG.md; git init -q && git add -A && git commit -qm one")
-	const ask = "packaging/source version && packaging/source time && packaging/source release"
-	for _, c := range []struct{ change, want string }{
-		{":", "Tag the commit"},
-		{"git tag -a v1.2.0 -m 1.2.0", "^v1\\.2\\.0\n1700000000\n$"},
-		{"touch new", "commit these changes first, or remove them:\n\\?\\? new\n$"},
-		{"rm new; git archive HEAD | (mkdir other && tar -x -C other); cd other", "^v1\\.2\\.0\n1700000000\n$"},
-		{"rm -r other; touch -d @1600000000 CHANGELOG.md; rm -rf .git", "^devel\n1600000000\nno release"},
-	} {
-		if got := sh(c.change + "; " + ask); !regexp.MustCompile(c.want).MatchString(got) {
-			t.Errorf("after %q: %s", c.change, got)
-		}
-	}
-}

@@ -9,6 +9,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -16,13 +17,13 @@ import (
 	"syscall"
 
 	"murakumo/internal/config"
-	"murakumo/internal/lib/reference"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/cli"
+	"murakumo/packaging"
 )
 
 // version is set by the linker, or by main.
-var version = "devel"
+var version string
 
 // The defaults of -t and -S; tests replace them.
 var (
@@ -31,7 +32,7 @@ var (
 )
 
 func main() {
-	version = reference.Version(version)
+	version = cmp.Or(version, packaging.Version())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	status := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()

@@ -14,6 +14,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,13 +29,14 @@ import (
 
 	"murakumo/internal/ec2"
 	"murakumo/internal/lib/reference"
+	"murakumo/packaging"
 )
 
 // version is set by the linker, or by main.
-var version = "devel"
+var version string
 
 func main() {
-	version = reference.Version(version)
+	version = cmp.Or(version, packaging.Version())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the program at once
 	os.Exit(run(ctx, os.Args, &env{in: os.Stdin, out: os.Stdout, err: os.Stderr}))

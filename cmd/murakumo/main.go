@@ -26,10 +26,10 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/database/redis"
 	"murakumo/internal/database/worker"
-	"murakumo/internal/lib/reference"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
 	"murakumo/internal/report/cli"
+	"murakumo/packaging"
 )
 
 // statusRemoved is the exit status of a daemon that an operator removed from the
@@ -43,7 +43,7 @@ const statusNotConfigured = 6
 var errNotConfigured = fmt.Errorf("%s does not exist yet: run murakumo init, or murakumo dev for a cluster to try", defaultConfig)
 
 // version is set by the linker, or by main.
-var version = "devel"
+var version string
 
 type stdio struct {
 	in       io.Reader
@@ -52,7 +52,7 @@ type stdio struct {
 
 func main() {
 	worker.Main()
-	version = reference.Version(version)
+	version = cmp.Or(version, packaging.Version())
 	args := os.Args[1:]
 	switch filepath.Base(os.Args[0]) {
 	case installName:

@@ -3,7 +3,7 @@ murakumo:
     server-01:
     server-02:
   vars:
-    murakumo_package: files/murakumo_1.0.0-1_amd64.deb
+    murakumo_package: files/murakumo_0.12-1_amd64.deb
     murakumo_key: "{{ vault_murakumo_key }}"
     murakumo_config:
       initial-nodes: [10.0.0.1, 10.0.0.2]

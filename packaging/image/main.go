@@ -1,7 +1,7 @@
 // Command image writes a container image with the static programs, without a container engine. Docker, Podman, containerd and
 // skopeo load it.
 //
-//	image -version 1.2.0 -arch amd64 -programs bin/amd64 -licenses third-party-licenses -to image.tar
+//	image -version 0.12 -arch amd64 -programs bin/amd64 -licenses third-party-licenses -to image.tar
 //
 // SOURCE_DATE_EPOCH is the time of all files, so that two builds are identical.
 package main

@@ -1,4 +1,4 @@
-// Package reference writes the help texts, the man page and the shell completions of a program, and knows its version.
+// Package reference writes the help texts, the man page and the shell completions of a program.
 // They follow from one description of its commands and flags, a [Program].
 package reference
 
