@@ -72,7 +72,7 @@ const probeEvery, leaseLasts = 5 * time.Second, 3 * time.Second
 // blockedAfter is how long commits wait until that is a problem.
 const blockedAfter = 2 * time.Second
 
-// blindSpots returns the times of a fault in which no daemon can know what clients get. docs/limits.md states each.
+// blindSpots returns the times of a fault in which no daemon can know what clients get. The excuses have the reasons.
 func (d *databases) blindSpots(during judge.Span, before, after *host) (all []judge.BlindSpot) {
 	add := func(from, to time.Time, excuse judge.Excuse) {
 		all = append(all, judge.BlindSpot{Span: judge.Span{From: from, To: to}, Excuse: excuse})

@@ -78,7 +78,7 @@ func (m *mishap) revivals(alias string, changes []addressChange) (all []judge.Sp
 // lastAnnouncement is when the burst of announcements after a takeover ends, with the timeout of a client.
 const lastAnnouncement = 6 * time.Second
 
-// unheardTakeover returns when a host took an alias while it was cut off. Clients have missed its first announcements. The manual states this limit.
+// unheardTakeover returns when a host took an alias while it was cut off. Clients have missed its first announcements.
 func (m *mishap) unheardTakeover(alias string, changes []addressChange) (at time.Time, found bool) {
 	isMute := m.network && m.reach == reachesHost && !m.doubtful && !m.deafens && !m.takesClient
 	for _, c := range changes {
@@ -99,7 +99,7 @@ const takeoverAfter = 3 * time.Second
 
 // isCutWithoutTakeover reports whether only a takeover would have recorded a cut, and the cut was too short for
 // one, or a freeze could prevent it. If the next host falls silent, too, the standby after it restarts its wait.
-// A daemon that has just started has no heartbeat of the active host, and waits for gossip. The manual states this limit.
+// A daemon that has just started has no heartbeat of the active host, and waits for gossip.
 func (m *mishap) isCutWithoutTakeover(alias string, all []*mishap) bool {
 	due := m.began.Add(takeoverAfter)
 	prevents := func(o *mishap) bool {
@@ -145,7 +145,7 @@ func (m *mishap) standbyReturns(alias string, all []*mishap) time.Time {
 }
 
 // lacksStandby reports whether only a standby could see a fault on a host of an alias, and other faults have silenced
-// all of them. The manual states this limit.
+// all of them.
 func (m *mishap) lacksStandby(alias string, all []*mishap) bool {
 	i := slices.IndexFunc(mixedAliases, func(a mixedAlias) bool { return a.name == alias })
 	if i < 0 || !slices.Contains(mixedAliases[i].candidates, m.host.number) {

@@ -254,7 +254,8 @@ func (m *model) checkOrders(i int) {
 }
 
 // repairUnable is an operator who repairs the host that cannot be promoted, if its attempts have given up
-// a newer promotion and pushed it out of the lineage. That is a limit: see docs/limits.md.
+// a newer promotion and pushed it out of the lineage. The arbiter keeps eight promotions, so it has then forgotten
+// the data of the former primary, which does not take over when it is back.
 func (m *model) repairUnable() {
 	if m.unable == nobody {
 		return

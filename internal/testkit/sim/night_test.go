@@ -307,7 +307,7 @@ func (n *night) request(end <-chan struct{}) {
 }
 
 // forgive takes that a host is about to lose the service, or to have another fault. One that is too young to show there is in
-// no report, as docs/limits.md says.
+// no report: the host has not recorded it yet, and the outage begins with the second event.
 func (n *night) forgive(h *sim.Host) {
 	isYoung := func(f *nightFault) bool {
 		return f.host == h && (time.Since(f.from) < faultShows || n.isNewlyActive(faultShows)) && !slices.Contains(absences, f.trouble)

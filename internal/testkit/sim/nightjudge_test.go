@@ -157,10 +157,10 @@ func (n *night) judgeStatus() {
 			return nameOf(f.host) == c.Host && now.Sub(f.to) < inexact && f.trouble == daemonStop
 		}
 		if strings.Contains(c.Cause, "is dead") && slices.ContainsFunc(n.faults, hasJustStarted) {
-			continue // see "dead" in docs/limits.md
+			continue // its records arrive before gossip finds it alive
 		}
 		if n.isOfName && c.Kind == problem.KindDead && n.wasCutOff(h, n.stopOf(c.Host, now).Add(-repairShows), now) {
-			continue // it misses other hosts until gossip finds them, and so their goodbyes: see docs/limits.md
+			continue // it misses other hosts until gossip finds them, and so their goodbyes
 		}
 		if n.isInvented(c.Cause, c.Host, since, now) {
 			n.wrong("this cause is invented: %s", c.Cause)
@@ -200,7 +200,8 @@ func awaitsTest(f doctor.Finding) bool { return f.Code == problem.StillUnreached
 
 // judgeLength judges the headline of an outage.
 func (n *night) judgeLength(v doctor.Verdict, now time.Time) {
-	beganInSplit := slices.ContainsFunc(n.faults, func(f *nightFault) bool { // see docs/limits.md
+	// After a split, the headline counts from the fault of the active host. Clients on the other side failed earlier.
+	beganInSplit := slices.ContainsFunc(n.faults, func(f *nightFault) bool {
 		return f.trouble == uplinkLoss && f.from.Before(v.Since) && f.to.After(v.Since) && !n.failedAlways(f.from.Add(-inexact), v.Since)
 	})
 	served := n.timeOf(v.Since, now, clientServed)
@@ -226,7 +227,8 @@ func (n *night) judgeHistory() why.History {
 	return past
 }
 
-// isInUntoldSplit reports whether a time is in a split that is over, and of which a history lacks a journal: see docs/limits.md.
+// isInUntoldSplit reports whether a time is in a split that is over, and of which a history lacks a journal.
+// The other journals cannot show on which side the clients were.
 func (n *night) isInUntoldSplit(at time.Time, past why.History) bool {
 	return len(past.Missing) > 0 && slices.ContainsFunc(n.faults, func(f *nightFault) bool {
 		return f.trouble == uplinkLoss && at.After(f.from.Add(-inexact)) && at.Before(f.to.Add(inexact)) // gossip finds its end late

@@ -187,7 +187,7 @@ func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 }
 
 // stoppedAfterOrder reports whether a move or a drain was in force at a time, and the daemon of a host stopped within
-// a minute. Without its journal, that looks like a stop with a slow hook, as docs/limits.md says.
+// a minute. Without its journal, that looks like a stop with a slow hook.
 func (o *outages) stoppedAfterOrder(h *sim.Host, at time.Time) bool {
 	ordered := slices.ContainsFunc(o.faults, func(f *injected) bool {
 		return slices.Contains(f.codes, why.Drained) && !at.Before(f.from) && (f.to.IsZero() || at.Before(f.to.Add(time.Second)))
