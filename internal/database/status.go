@@ -227,10 +227,10 @@ type PositionReport struct {
 	// StaleToken reports that the host has obeyed a newer token, and refuses the request.
 	StaleToken bool `json:"Outdated"`
 	// KnowsLineage reports that the host has checked which promotion its data come from, and
-	// DataHosts are the data hosts that it knows. Earlier releases send neither.
+	// DataHosts are the data hosts that it knows. A host that has stored no lineage cannot check that.
 	KnowsLineage bool         `json:"Judged,omitempty"`
 	DataHosts    []netip.Addr `json:"Hosts,omitempty"`
-	// Breaks is nil in the reports of earlier releases.
+	// Breaks is nil without KnowsLineage.
 	Breaks *Breaks `json:"Breaks,omitempty"`
 }
 

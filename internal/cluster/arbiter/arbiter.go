@@ -52,9 +52,6 @@ type Arbiter struct {
 	// bundles has the daemons that read bundles, as their latest message says.
 	bundles map[netip.Addr]bool
 	read    map[string]remembered
-	// dropping has the voters that do not store data with a lease. wondered is when DropData was called.
-	dropping map[netip.Addr]bool
-	wondered time.Time
 }
 
 type incoming struct {
@@ -76,7 +73,7 @@ func New(o Options) *Arbiter {
 	return &Arbiter{
 		Options: o, client: rand.Uint64(), inbox: make(chan incoming, 256), requests: make(chan incoming, 256),
 		calls: map[uint64]chan<- answer{}, asked: map[netip.Addr]asked{}, bundles: map[netip.Addr]bool{},
-		read: map[string]remembered{}, dropping: map[netip.Addr]bool{},
+		read:  map[string]remembered{},
 		disks: map[netip.Addr]diskReport{}, suspectDisk: wake.New(),
 	}
 }
@@ -124,9 +121,6 @@ func offer[T any](c chan<- T, v T) {
 
 // Run runs the voter, if this host is one, until ctx is done. Then it returns nil.
 func (a *Arbiter) Run(ctx context.Context) error {
-	var examining sync.WaitGroup
-	defer examining.Wait()
-	examining.Go(func() { a.examine(ctx) })
 	for slices.Contains(a.Voters, a.Self) && ctx.Err() == nil {
 		if err := a.vote(ctx); err != nil {
 			p := a.problemOf(err)

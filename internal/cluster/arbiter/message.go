@@ -72,7 +72,7 @@ type VoterState struct {
 	// Leases are those on its disk. Perhaps no other voter has the last changes.
 	Leases map[string]Lease `json:"leases"`
 	End    LogEnd           `json:"end,omitzero"`
-	// Data reports that the voter stores data with a lease. An older one drops them.
+	// Data is always true. Without it, a host of 0.11 takes over no database.
 	Data bool `json:"data,omitempty"`
 	// Problem is why the voter cannot vote, "" if it can.
 	Problem string `json:"problem,omitempty"`

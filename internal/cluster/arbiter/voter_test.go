@@ -651,18 +651,3 @@ func TestArbiter(t *testing.T) {
 		synctest.Wait()
 	})
 }
-
-// A voter of an earlier release does not say that it stores data. If it is silent later, it may still have that release.
-func TestDropData(t *testing.T) {
-	old, other := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
-	a := New(Options{Voters: []netip.Addr{old, other}})
-	a.noteDropping(map[netip.Addr]VoterState{old: {}, other: {Data: true}})
-	a.noteDropping(map[netip.Addr]VoterState{other: {Data: true}})
-	if got := a.DropData(); !slices.Equal(got, []netip.Addr{old}) {
-		t.Errorf("%v drop data", got)
-	}
-	a.noteDropping(map[netip.Addr]VoterState{old: {Data: true}})
-	if got := a.DropData(); len(got) > 0 {
-		t.Errorf("after the upgrade, %v drop data", got)
-	}
-}

@@ -209,12 +209,6 @@ var (
 		Title: "the database server of {alias} on {host} could not be killed", Reason: "{error}",
 		Remedy: "Kill its processes, or switch that host off: the server may still accept writes.",
 	})
-	// OldVoter keeps all hosts from taking over.
-	OldVoter = Define[problem.OfReplicas](problem.Row{
-		Code: "old-voter", Severity: problem.Warning, Effect: problem.Blocks, Spread: problem.Shared,
-		Title: "no host can take over {alias}", Reason: "the release of the voter {peers} does not store what a database needs",
-		Remedy: "Upgrade murakumo on {peers}.",
-	})
 )
 
 // The arguments of these rows.

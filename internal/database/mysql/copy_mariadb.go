@@ -69,11 +69,7 @@ func (cp *copier) positionOfCopy() (string, error) {
 
 // download unpacks the primary's backup stream into the directory of the unfinished copy.
 func (cp *copier) download(ctx context.Context, from database.Source) error {
-	var protocols []string
-	if parseConnInfo(from.ConnInfo).detached {
-		protocols = []string{detachedProtocol}
-	}
-	conn, err := dialDonor(ctx, cp.opts, from, protocols...)
+	conn, err := dialDonor(ctx, cp.opts, from, detachedProtocol)
 	if err != nil {
 		return err
 	}
@@ -81,11 +77,9 @@ func (cp *copier) download(ctx context.Context, from database.Source) error {
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	count := &progressWriter{advance: cp.opts.ReportProgress}
-	if protocols != nil {
-		conn = tls.Server(raw, copyTLSConfig(cp.opts.Keys()))
-		if err := binary.Read(conn, binary.BigEndian, &count.total); err != nil {
-			return interrupted(from, err)
-		}
+	conn = tls.Server(raw, copyTLSConfig(cp.opts.Keys()))
+	if err := binary.Read(conn, binary.BigEndian, &count.total); err != nil {
+		return interrupted(from, err)
 	}
 	cp.opts.Log.Info("database: the data are copied", "from", from.Host)
 	unpack := cp.install.owner.Command(ctx, cp.install.toolPath("mbstream"), "-x", "-C", cp.dir.Unfinished())

@@ -17,8 +17,7 @@ import (
 
 // This file authenticates both ends of a MariaDB copy with the cluster key.
 
-// probeProtocol marks a connection that only tries the handshake. An earlier release does not know
-// it, and begins a copy that is never read.
+// probeProtocol marks a connection that only tries the handshake.
 const probeProtocol = "murakumo-probe"
 
 // detachedProtocol marks a copy that outlives the primary's daemon. No other process can continue a

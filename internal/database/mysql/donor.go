@@ -104,7 +104,7 @@ func (d *donor) listen() {
 func (d *donor) serve(ctx context.Context, conn *tls.Conn) error {
 	shaking, cancelShaking := context.WithTimeout(ctx, stepTimeout)
 	defer cancelShaking()
-	if err := conn.HandshakeContext(shaking); errors.Is(err, io.EOF) { // an earlier release only tries the port
+	if err := conn.HandshakeContext(shaking); errors.Is(err, io.EOF) { // somebody only tries the port
 		return nil
 	} else if err != nil {
 		return err
@@ -132,8 +132,6 @@ func (d *donor) serve(ctx context.Context, conn *tls.Conn) error {
 	switch {
 	case err != nil:
 		return err
-	case conn.ConnectionState().NegotiatedProtocol != detachedProtocol: // an earlier release
-		return d.streamBackup(ctx, conn)
 	case d.opts.Workers == nil:
 		return d.send(ctx, conn.NetConn())
 	}

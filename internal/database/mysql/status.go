@@ -125,7 +125,6 @@ type connInfo struct {
 	port       string      // for clients and replicas
 	copy       string      // the donor's port; "" if it is closed
 	tls        bool        // it has a certificate
-	detached   bool        // its daemon knows detachedProtocol
 	log        coordinates // the end of its binary log
 	confirming []string    // the server IDs of the hosts that acknowledge commits
 	primary    netip.Addr  // of a halted server: the host that began its timeline, if that is known
@@ -143,8 +142,6 @@ func parseConnInfo(text string) connInfo {
 		key, value, _ := strings.Cut(word, "=")
 		if word == "tls=1" {
 			e.tls = true
-		} else if word == detachedProtocol {
-			e.detached = true
 		} else if key == "confirm" {
 			e.confirming = strings.Split(value, ",")
 		} else if key == "primary" {

@@ -10,19 +10,15 @@ import (
 
 // Serve handles one call of a daemon as a program does, and returns what to print. env looks up a
 // variable, as os.LookupEnv does.
-//
-// The daemon can be from an earlier release, which refuses lines that it does not know. The first
-// release with programs knows no facts, and is the only one that does not set MURAKUMO_VIP. The
-// next release knows exactly the facts that Serve prints.
 func Serve(
 	ctx context.Context, newController func(Options) Controller, env func(string) (string, bool), args []string,
 ) (string, error) {
 	var o Options
 	address, _ := env(envAddress)
 	o.Self, _ = netip.ParseAddr(address) // a person who tries a call sets no variables
-	vips, knowsFacts := env(envVIPs)
+	vips, _ := env(envVIPs)
 	o.VIPs = func() []netip.Addr { return parseAddresses(vips) }
-	h := handler{controller: newController(o), knowsFacts: knowsFacts}
+	h := handler{controller: newController(o)}
 
 	switch call := strings.Join(args, " "); {
 	case call == "status":
@@ -56,7 +52,6 @@ func parseAddresses(text string) (all []netip.Addr) {
 // handler parses the arguments of a call for a controller, and formats the answer.
 type handler struct {
 	controller Controller
-	knowsFacts bool // the calling daemon accepts lines with facts
 }
 
 func (h handler) status(ctx context.Context) (string, error) {
@@ -68,9 +63,9 @@ func (h handler) status(ctx context.Context) (string, error) {
 		}
 	}
 	if err == nil {
-		return a.statusLines() + h.facts(a), nil
+		return a.statusLines() + a.Facts.lines(), nil
 	}
-	if facts := h.facts(a); facts != "" {
+	if facts := a.Facts.lines(); facts != "" {
 		return facts, nil
 	}
 	return "", err
@@ -81,7 +76,7 @@ func (h handler) halt(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return a.position() + "\n" + h.facts(a), nil
+	return a.position() + "\n" + a.Facts.lines(), nil
 }
 
 func (h handler) follow(ctx context.Context, address string) error {
@@ -110,14 +105,6 @@ func (h handler) confirm(ctx context.Context, syncArgs []string) error {
 		return err
 	}
 	return h.controller.SetSyncReplicas(ctx, *replicas)
-}
-
-// facts returns the lines with the facts of an answer, if the daemon accepts them.
-func (h handler) facts(a Answer) string {
-	if !h.knowsFacts {
-		return ""
-	}
-	return a.Facts.lines()
 }
 
 // position returns TIMELINE PLACE.

@@ -19,8 +19,6 @@ type Candidacy struct {
 	Topology Topology
 	// Rivals are the other data hosts that take over by themselves.
 	Rivals []Peer
-	// OldVoters run an earlier release, which drops the topology.
-	OldVoters []netip.Addr
 	// Paused reports that an operator works on the servers (rule 24, hands off in a pause).
 	Paused bool
 }
@@ -33,7 +31,6 @@ const (
 	NoObstacle               Obstacle = iota
 	ObstaclePaused                    // during a pause, no server becomes the primary
 	ObstacleNotAdopted                // no adopted data are known
-	ObstacleOldVoter                  // the arbiter could lose the topology
 	ObstacleManualPromotion           // only an operator promotes this host
 	ObstacleOutsideSyncGroup          // hosts with newer data go first
 )
@@ -47,8 +44,6 @@ func (s State) Obstacle(cfg Config, now time.Time, c Candidacy) Obstacle {
 		return ObstaclePaused
 	case s.Data.SystemID == "" && !s.Orders.Adopted:
 		return ObstacleNotAdopted
-	case len(c.OldVoters) > 0:
-		return ObstacleOldVoter
 	case s.Orders.Promotion.isValid(now):
 		return NoObstacle
 	case s.needsManualPromotion(cfg, c.Topology):

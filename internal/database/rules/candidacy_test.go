@@ -58,7 +58,6 @@ func TestAdoptionAllowsTakeover(t *testing.T) {
 	n.expectObstacle(ObstacleNotAdopted, Config{}, Candidacy{})
 	n.step(Adopted{})
 	n.expectObstacle(NoObstacle, Config{ManualPromotionOnly: true}, Candidacy{})
-	n.expectObstacle(ObstacleOldVoter, Config{}, Candidacy{OldVoters: []netip.Addr{addrOf(2)}})
 
 	n.step(Take{Token: 1, TransitionID: 1})
 	n.step(n.done(TaskDone{}))

@@ -100,7 +100,7 @@ func (t TakeoverState) reportedUnproven(host netip.Addr) bool {
 // usableReport returns the report of another host, if its data are a true state of the database.
 func (s *step) usableReport(host netip.Addr) (PositionReceived, bool) {
 	r, ok := s.Takeover.report(host)
-	// A host with an earlier release does not check which promotion its data come from.
+	// A host that has stored no lineage cannot check which promotion its data come from.
 	isUnknownPromotion := !r.KnowsLineage && s.Data.Watermark.Lineage.excludes(r.History)
 	return r, ok && r.SystemID == s.Data.SystemID && !isUnknownPromotion
 }

@@ -36,9 +36,6 @@ func (db *Database) describeCandidate(at *failover.Situation) (obstacle string) 
 		return pauseReason
 	case rules.ObstacleNotAdopted:
 		return explainNotAdopted(db.name, s)
-	case rules.ObstacleOldVoter:
-		const text = "the voter %v has an earlier release, which does not store what a database needs: upgrade it"
-		return fmt.Sprintf(text, candidacy.OldVoters[0])
 	case rules.ObstacleManualPromotion:
 		return neverTakesOver
 	case rules.ObstacleOutsideSyncGroup:

@@ -49,10 +49,9 @@ func (f dbFacts) situation() rules.Situation {
 func (f dbFacts) candidacy() (c rules.Candidacy, pauseReason string) {
 	pause, paused := f.State.Pause(f.name)
 	return rules.Candidacy{
-		Topology:  topologyStore(f).cached(),
-		Rivals:    contenders(f.Catalog.View(), f.name),
-		OldVoters: f.Leases.Arbiter.DropData(),
-		Paused:    paused,
+		Topology: topologyStore(f).cached(),
+		Rivals:   contenders(f.Catalog.View(), f.name),
+		Paused:   paused,
 	}, pause.Why
 }
 

@@ -86,13 +86,9 @@ func (o Orders) checkVoters(ctx context.Context) error {
 	defer cancel()
 	responses := o.Leases.Arbiter.BriefStatus(ctx)
 	for _, voter := range o.Leases.Arbiter.Voters {
-		switch status, responded := responses[voter]; {
-		case !responded:
+		if _, responded := responses[voter]; !responded {
 			return control.Errorf(control.Conflict, "the voter %v does not answer, and all have to work when the data are chosen: "+
 				"start its daemon, or replace the voter with mrkmctl replace-voter", voter)
-		case !status.Data:
-			return control.Errorf(control.Conflict, "the voter %v has an earlier release, "+
-				"which does not store what a database needs: upgrade it first", voter)
 		}
 	}
 	return nil

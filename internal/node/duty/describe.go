@@ -128,9 +128,6 @@ func (db *Database) problems() []problem.Problem {
 	for i := range all {
 		all[i].Run = run
 	}
-	if old := db.Leases.Arbiter.DropData(); len(old) > 0 {
-		all = append(all, dbreport.OldVoter.With(problem.OfReplicas{Alias: db.name, Peers: old}))
-	}
 	return slices.Concat(all, db.runner.Problems(), db.sideCheck.problems(), db.stopOrder.failure.Problems(), db.endings.problems())
 }
 
