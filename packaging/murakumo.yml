@@ -180,7 +180,8 @@ domain: ap-northeast-1.compute.internal
 # Keep responses of the upstream servers for their TTL, and longer while none answers.
 #enable-cache: false
 
-# Clients that get responses. Default: all.
+# Clients that get responses. Default: loopback, private and link-local addresses, 100.64.0.0/10, the subnets
+# of this host, the hosts of the cluster, and the clients in allow-recursion and allow-transfer.
 #allow-query: 127.0.0.0/8, ::1, 10.0.0.0/8
 
 # Clients whose queries are forwarded. Default: this host, loopback, private and link-local addresses.

@@ -80,7 +80,7 @@ type DNS struct {
 	Names, Addrs   Filter
 	Balancing      []Balance      // the first that matches a name applies
 	WhenEmpty      []WhenEmpty    // the first that matches a name applies
-	AllowQuery     []netip.Prefix // nil: all clients
+	AllowQuery     []netip.Prefix // nil: the default
 	AllowRecursion []netip.Prefix // nil: this host, loopback, private and link-local addresses
 	AllowTransfer  []netip.Prefix
 	Notify         []netip.AddrPort

@@ -49,6 +49,13 @@ var (
 		Remedy: "Write allow-recursion in the file there, with all networks whose clients may do so, and reload. Include {subnet} only if " +
 			"no strangers are in it. With that key, refusing other clients is intended.",
 	})
+	// The same holds for this one.
+	QueryRefused = Define[Stranger](Row{
+		Code: "query-refused", Kind: KindConfiguration, Severity: Info, Spread: Shared, Lasts: time.Hour,
+		Title: "DNS on {host} refuses clients with public addresses", Reason: "{client} has asked, and the file has no allow-query",
+		Remedy: "If that client is yours, add this line to the file there, and reload. For a stranger, leave the last entry out: " +
+			"with that key, refusing other clients is intended. allow-query: [{admitted}, {client}]",
+	})
 	LockedOut = Define[Lockout](Row{
 		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, NoticedLate: true, EndsLate: true,
 		Title: "since a change of {key}, DNS on {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
@@ -385,6 +392,11 @@ type (
 	Neighbour struct {
 		Client netip.Addr
 		Subnet netip.Prefix
+	}
+	// Stranger is a refused client, and the networks whose clients are admitted.
+	Stranger struct {
+		Client   netip.Addr
+		Admitted []string
 	}
 	// Excess is a client above a limit.
 	Excess struct {

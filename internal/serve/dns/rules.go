@@ -3,6 +3,7 @@ package dns
 import (
 	"math"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -120,9 +121,24 @@ func (r *Rules) MayRecurse(client netip.Addr) bool {
 	return address.Admits(allowed, client)
 }
 
-// MayQuery reports whether a client gets answers at all.
+// SharedSpace is that of RFC 6598. VPNs such as Tailscale give each host a single address in it.
+var SharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// queryPrefixes may query if allow-query is not set.
+var queryPrefixes = append(slices.Clone(homePrefixes), SharedSpace)
+
+// MayQuery reports whether the rules let a client get answers. Without allow-query, the server also
+// admits its own subnets and the hosts of the cluster.
 func (r *Rules) MayQuery(client netip.Addr) bool {
-	return r.AllowQuery == nil || address.Admits(r.AllowQuery, client)
+	if r.AllowQuery != nil {
+		return address.Admits(r.AllowQuery, client)
+	}
+	return address.Admits(queryPrefixes, client) || address.Admits(r.AllowRecursion, client) || r.MayTransfer(client)
+}
+
+// DefaultClients returns the networks that [Rules.MayQuery] admits without allow-query.
+func (r *Rules) DefaultClients() []netip.Prefix {
+	return slices.Concat(queryPrefixes, r.AllowRecursion, r.AllowTransfer)
 }
 
 // MayTransfer reports whether a client may copy the zone.

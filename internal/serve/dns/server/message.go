@@ -122,9 +122,10 @@ func (s *Server) handle(raw, buf []byte, from netip.AddrPort, tcp bool) result {
 		}
 	}
 	switch {
-	case !p.rules.MayQuery(from.Addr()):
+	case !s.mayQuery(p, from.Addr()):
 		if question.Qclass == dns.ClassINET { // the self-check has another class, and is no client
 			s.noteLockout(p, q, toQuery)
+			s.noteStranger(p, from.Addr())
 		}
 		return respond(dns.RcodeRefused, errNotAllowed)
 	case sig != nil:

@@ -18,6 +18,7 @@ import (
 
 var (
 	friend    = netip.MustParseAddrPort("10.0.0.77:4242")
+	ofVPN     = netip.MustParseAddrPort("100.64.0.9:4242") // by default it may query, but not use recursion
 	stranger  = netip.MustParseAddrPort("203.0.113.9:4242")
 	resolver1 = dnstest.Resolvers(netip.MustParseAddrPort("192.0.2.53:53"))
 )
@@ -31,7 +32,7 @@ func edit(t testing.TB, fn func(*dns.Msg)) []byte {
 	return dnstest.Pack(t, m)
 }
 
-// TestClients: all clients may query the table, and only some may have queries forwarded. The conformance stories have what
+// TestClients: some clients may query the table, and fewer may have queries forwarded. The conformance stories have what
 // does not depend on the client's address.
 func TestClients(t *testing.T) {
 	var (
@@ -47,11 +48,12 @@ func TestClients(t *testing.T) {
 		want   string // "forward", or the response
 		reason string
 	}{
-		{"the table", local, "db.", stranger, "NOERROR qr aa rd | 1 1 0 1 edns=1232", ""},
+		{"the table", local, "db.", ofVPN, "NOERROR qr aa rd | 1 1 0 1 edns=1232", ""},
+		{"nothing for strangers", local, "db.", stranger, "REFUSED qr rd | 1 0 0 1 edns=1232", "allow-query does not have this client"},
 		{"RA for a client that may use recursion", forwards, "db.", friend, "NOERROR qr aa rd ra | 1 1 0 1 edns=1232", ""},
-		{"no RA for others", forwards, "db.", stranger, "NOERROR qr aa rd | 1 1 0 1 edns=1232", ""},
+		{"no RA for others", forwards, "db.", ofVPN, "NOERROR qr aa rd | 1 1 0 1 edns=1232", ""},
 		{"recursion", forwards, "example.org.", friend, "forward", ""},
-		{"no recursion for others", forwards, "example.org.", stranger, "REFUSED qr rd | 1 0 0 1 edns=1232", "allow-recursion does not have this client"},
+		{"no recursion for others", forwards, "example.org.", ofVPN, "REFUSED qr rd | 1 0 0 1 edns=1232", "allow-recursion does not have this client"},
 		{"in allow-query", closed, "db.", friend, "NOERROR qr aa rd ra | 1 1 0 1 edns=1232", ""},
 		{"not in allow-query", closed, "db.", stranger, "REFUSED qr rd ra | 1 0 0 1 edns=1232", "allow-query does not have this client"},
 		{"allow-query comes before allow-recursion", closed, "example.org.", stranger, "REFUSED qr rd ra | 1 0 0 1 edns=1232", "allow-query does not have this client"},

@@ -20,12 +20,12 @@ func TestOwnAddresses(t *testing.T) {
 		present := []net.Addr{&net.IPNet{IP: here.AsSlice(), Mask: net.CIDRMask(64, 128)}}
 		own := ownAddresses{read: func() ([]net.Addr, error) { return present, nil }}
 		if !own.has(here) || own.has(vip) || own.has(other) {
-			t.Errorf("at first: %v", own.all)
+			t.Errorf("at first: %v", own.latest.Load().addrs)
 		}
 		present = append(present, &net.IPNet{IP: vip.AsSlice(), Mask: net.CIDRMask(128, 128)})
 		time.Sleep(ownTime + 1)
 		if !own.has(here) || !own.has(vip) || own.has(other) {
-			t.Errorf("with the virtual IP: %v", own.all)
+			t.Errorf("with the virtual IP: %v", own.latest.Load().addrs)
 		}
 	})
 }

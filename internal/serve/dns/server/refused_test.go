@@ -47,9 +47,11 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("%s: %q, want %q", when, got, reason)
 			}
 		}
+		cfg.AllowTransfer = []netip.Prefix{netip.MustParsePrefix("198.51.100.9/32")} // so it may query
+		s.Change(cfg, "")
 		ask("198.51.100.9", "example.org.", dns.RcodeRefused)
 		ask("192.0.2.9", "web.", dns.RcodeSuccess)
-		want("after a stranger, and a name of the table", "")
+		want("after a client in another network, and a name of the table", "")
 		ask("192.0.2.9", "example.org.", dns.RcodeRefused)
 		want("after a neighbour", "192.0.2.9 was refused, because 192.0.2.0/24 is not private")
 		ask("::ffff:100.100.0.9", "example.org.", dns.RcodeRefused)

@@ -76,6 +76,7 @@ type Server struct {
 	sources           sourceLog
 	refusals          refusals
 	lockouts          lockouts
+	strangers         strangers
 	own               ownAddresses
 	idle, slow, drain time.Duration  // tcpIdle, tcpWrite and drainTimeout, except in tests
 	wg                sync.WaitGroup // counts all goroutines of Run
@@ -227,7 +228,7 @@ func (s *Server) Problems() []problem.Problem {
 	p := s.policy.Load()
 	rules := p.rules
 	all := slices.Concat(s.forwarder.Problems(), s.forwarder.Unresolved(p.routes), s.forwarder.Failing(p.routes),
-		s.lockouts.problems(p), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems())
+		s.lockouts.problems(p), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems(), s.strangerProblems(p))
 	if p.limiter != nil {
 		all = append(all, p.limiter.raised.Problems()...)
 	}

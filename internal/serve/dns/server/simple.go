@@ -100,7 +100,7 @@ func (r *simpleResponder) respond(raw, buf []byte, client netip.Addr) []byte {
 	s, q := r.s, &r.query
 	r.forward.Clear()
 	p, v := s.policy.Load(), s.view()
-	if !q.parse(raw) || !p.rules.MayQuery(client) {
+	if !q.parse(raw) || !s.mayQuery(p, client) {
 		return nil
 	}
 	up := p.upstream(&q.Format, client)

@@ -249,6 +249,8 @@ func TestSimple(t *testing.T) {
 					}
 					from := friend
 					if seed%5 == 0 {
+						from = ofVPN
+					} else if seed%13 == 0 {
 						from = stranger
 					}
 					all++
@@ -374,7 +376,7 @@ func FuzzSimple(f *testing.F) {
 		s := servers[names[int(which)%len(names)]]
 		from := friend
 		if which&0x80 != 0 {
-			from = stranger
+			from = ofVPN
 		}
 		compare(t, s, newSimple(s), raw, from, seed)
 	})

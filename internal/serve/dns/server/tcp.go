@@ -67,7 +67,7 @@ func (s *Server) serveTCP(ctx context.Context, l *net.TCPListener, secure bool) 
 		from := conn.RemoteAddr().(*net.TCPAddr).AddrPort()
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 		conns := s.conns
-		if !s.policy.Load().rules.MayQuery(from.Addr()) {
+		if !s.mayQuery(s.policy.Load(), from.Addr()) {
 			conns = s.refused
 		}
 		c, full := conns.add(conn, from.Addr())

@@ -196,12 +196,12 @@ func TestTransferQueries(t *testing.T) {
 		want, opts string
 	}{
 		{"RFC 5936 §2.2: the zone", axfr, friend, true, "zone", ""},
-		{"RFC 5936 §5: only for allow-transfer", axfr, stranger, true, "REFUSED qr | 1 0 0 1 edns=1232", "ede=18:allow-transfer does not have this client"},
+		{"RFC 5936 §5: only for allow-transfer", axfr, ofVPN, true, "REFUSED qr | 1 0 0 1 edns=1232", "ede=18:allow-transfer does not have this client"},
 		{"RFC 5936 §4.2: not over UDP", axfr, friend, false, "REFUSED qr | 1 0 0 1 edns=1232", "ede=21:a zone is transferred over TCP"},
 		{"RFC 5936 §2.2.1: another zone", new(dns.Msg).SetAxfr("example.org."), friend, true, "NOTAUTH qr | 1 0 0 1 edns=1232", "ede=20"},
 		{"RFC 5936 §2.2.1: a name in the zone", new(dns.Msg).SetAxfr("web." + dnstest.Domain + "."), friend, true, "NOTAUTH qr | 1 0 0 1 edns=1232", "ede=20"},
 		{"RFC 5936 §2.2.1: the root", new(dns.Msg).SetAxfr("."), friend, true, "NOTAUTH qr | 1 0 0 1 edns=1232", "ede=20"},
-		{"RFC 5936 §5: allow-transfer is checked before the name of the zone", new(dns.Msg).SetAxfr("example.org."), stranger, true, "REFUSED qr | 1 0 0 1 edns=1232", "ede=18:allow-transfer does not have this client"},
+		{"RFC 5936 §5: allow-transfer is checked before the name of the zone", new(dns.Msg).SetAxfr("example.org."), ofVPN, true, "REFUSED qr | 1 0 0 1 edns=1232", "ede=18:allow-transfer does not have this client"},
 		{"RFC 1995 §4: the whole zone if the serial is not known", ixfr(dnstest.Domain+".", serial-1), friend, true, "zone", ""},
 		{"RFC 1982 §3.2: also if the serial has wrapped", ixfr(dnstest.Domain+".", serial-1<<31+1), friend, true, "zone", ""},
 		{"RFC 1995 §2: no changes", ixfr(dnstest.Domain+".", serial), friend, true, "NOERROR qr aa | 1 1 0 1 edns=1232", ""},
