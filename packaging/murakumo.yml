@@ -123,7 +123,7 @@ alias:
       # on a host for reports or in another town: it never takes over by itself, and no commit waits for it
 #      takes-over: false
 #      confirms: false
-      # a secret that only the data hosts have, or the path of its file; without it, each host with the auth-key can copy the data
+      # a secret that only the data hosts have, or the path of its file. A new database needs it; the word auth-key lets all hosts copy the data
 #      key: /etc/murakumo-db.key
       # systemd unit, if it is not the one of the distribution
 #      unit: postgresql@17-main
@@ -135,13 +135,17 @@ alias:
 #    vip: 10.0.0.102/24
 #    mysql:
 #      data: /var/lib/mysql
+#      key: /etc/murakumo-db.key
 #  - name: cache
 #    vip: 10.0.0.103/24
 #    redis:
 #      config: /etc/redis/redis.conf
+#      key: /etc/murakumo-db.key
 #  - name: queue
 #    vip: 10.0.0.104/24
-#    program: /usr/local/sbin/mydb
+#    program:
+#      command: /usr/local/sbin/mydb
+#      key: /etc/murakumo-db.key
 
   # A name that stands for another one.
   - name: warehouse

@@ -38,7 +38,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	if err != nil {
 		return err
 	}
-	h := setup.Host{Config: path, Join: c.Init.Join, Flags: slices.Clone(c.settings), From: from, Translated: tr.Text}
+	h := setup.Host{Config: path, Join: c.Init.Join, Flags: slices.Clone(c.settings), From: from, Translated: tr.Text, DNS: c.Init.DNS}
 	if info, err := os.Stat(from); err == nil {
 		h.Private = info.Mode()&0o004 == 0
 	}

@@ -29,7 +29,8 @@ type initCommand struct {
 	MySQL       dataFolder `name:"mysql" help:"the same for MariaDB and MySQL"`
 	Redis       dataFolder `help:"the same for Redis and Valkey; --redis=PATH names the configuration file of the server"`
 	Program     string     `placeholder:"COMMAND" help:"the same for other servers, with the program that controls the server"`
-	DatabaseKey bool       `help:"give the database its own key, so that hosts without it cannot copy the data; with --join, it is read from standard input, unless its file exists"`
+	DatabaseKey bool       `help:"with --join: the database has its own key, which is read from standard input, unless its file exists. Without this flag, init asks the cluster, and makes a key for a new database"`
+	DNS         bool       `name:"dns" help:"serve the names of the cluster, on port 53 if that is free; a flag of DNS such as --domain implies it, and so does a service without --vip"`
 	Voters      string     `placeholder:"HOSTS" help:"addresses of three or five hosts that decide together which one may write to a database, or run units with --fence; with --join, those of the cluster by default"`
 	From        string     `placeholder:"PATH" help:"a keepalived.conf to translate; keepalived itself is not changed"`
 	Peers       string     `placeholder:"HOSTS" help:"with --from, the other hosts, if the file does not name them"`
@@ -70,18 +71,21 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
-	own, err := c.databaseKey(&h, std)
-	if err != nil {
-		return err
-	}
-	opts := config.Options{Secrets: own.secrets()}
-	voters, err := c.firstVoters(ctx, h, old, key, source, opts, std)
+	voters, contact, err := c.firstVoters(ctx, h, old, key, source, std)
 	if err != nil {
 		return err
 	}
 	h.Voters = voters.all
+	var unasked []string
+	if source == keyExists {
+		unasked = contact.AuthKeys
+	}
+	own, err := c.databaseKey(&h, func() keyUse { return surveyKey(ctx, *contact, c.Init.Join, h.Service.Name) }, std, unasked...)
+	if err != nil {
+		return err
+	}
 	plan := setup.Decide(h)
-	cfg, err := check(h, plan, key, opts)
+	cfg, err := check(h, plan, key, config.Options{Secrets: own.secrets()})
 	if err != nil {
 		return err
 	}
@@ -170,6 +174,9 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 	if _, err := os.Stat(path); err == nil && !c.Init.Force {
 		if path == defaultConfig && hasSystemd() && !hasUnit(ctx) {
 			return fmt.Errorf("%s exists, but no service uses it, perhaps because an earlier init was interrupted: run the same command with --force", path)
+		}
+		if c.Init.DNS && c.Init.Service+c.Init.Voters+c.Init.Join == "" {
+			return fmt.Errorf("%s exists, and init changes no port in it: %s", path, howToServeDNS(path))
 		}
 		if c.Init.From != "" || c.Init.Service+c.Init.Voters+c.Init.Join == "" {
 			return fmt.Errorf("%s exists: change it and run systemctl reload murakumo, or replace it with --force. To add a service, use --service", path)

@@ -34,7 +34,7 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	if err := c.checkSettings(now, opts); err != nil {
 		return err
 	}
-	h := setup.Host{Config: path, Address: now.Host.Addrs[0], Join: c.Init.Join}
+	h := setup.Host{Config: path, Address: now.Host.Addrs[0], Join: c.Init.Join, DNS: c.Init.DNS}
 	if h.Parts, err = readParts(path); err != nil {
 		return err
 	}
@@ -48,14 +48,11 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	if h.Service, err = c.Init.service(cmp.Or(now.Duty(name), new(config.Duty)).Database); err != nil {
 		return err
 	}
-	var own ownKey
-	if now.HasAlias(name) {
-		err = c.checkRepeated(&h, now, name)
-	} else {
-		own, err = c.databaseKey(&h, std, now.AuthKeys...)
-	}
-	if err != nil {
-		return err
+	isRepeated := now.HasAlias(name)
+	if isRepeated {
+		if err := c.checkRepeated(&h, now, name); err != nil {
+			return err
+		}
 	}
 	keyFile := path
 	if len(now.KeyFiles) > 0 {
@@ -64,6 +61,12 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	voters, err := c.findVoters(ctx, h, voterSources{files: votersOf(now)}, *now, keyFile, std)
 	if err != nil {
 		return err
+	}
+	var own ownKey
+	if !isRepeated {
+		if own, err = c.databaseKey(&h, func() keyUse { return surveyKey(ctx, *now, h.Join, name) }, std, now.AuthKeys...); err != nil {
+			return err
+		}
 	}
 	client := control.NewClient(now.Socket)
 	runs := daemonConfig(ctx, client)
@@ -74,7 +77,7 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	}
 	h.Voters = voters.all
 	h.PassVoters = !sameHosts(h.Voters, votersOf(runs)) && h.Voters != nil
-	plan, err := setup.Add(h, now, now.HasAlias(name))
+	plan, err := setup.Add(h, now, isRepeated)
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because %w", err)
 	}
@@ -87,13 +90,16 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 		return fmt.Errorf("nothing was changed, because --check would test the DNS server of the daemon, which has port %[1]d by default. "+
 			"For another DNS server, write port: 0 or port: 5300 in %[2]s, and restart the daemon. Otherwise write port: %[1]d there", next.Port, path)
 	}
-	if d := next.Duty(name); d != nil && !now.HasAlias(name) {
+	if d := next.Duty(name); d != nil && !isRepeated {
 		if err := checkNewService(*d, vip.Holder, func() bool { return mayBePublished(ctx, client, *now, h.Join, name) }); err != nil {
 			return err
 		}
 	}
 
 	fmt.Fprintf(std.out, "this host      %s, %s\n", h.Address, now.Host.Name)
+	if name != "" && !isRepeated && h.Service.VIP == "" && now.Port == 0 {
+		fmt.Fprintf(std.out, "warning        %s has no virtual IP, and this host answers no query for its name: %s\n", name, howToServeDNS(path))
+	}
 	fmt.Fprint(std.out, unitsNote(h.Service))
 	voters.print(std)
 	if err := saveNew(own, plan, next, std); err != nil {
@@ -132,6 +138,9 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 
 // checkSettings returns an error if a flag of the daemon contradicts the files. The command for the next host can have such flags.
 func (c *commandLine) checkSettings(now *config.Config, opts config.Options) error {
+	if c.Init.DNS && now.Port == 0 {
+		return fmt.Errorf("nothing was changed, because this host is set up without DNS: leave --dns out. Or, %s", howToServeDNS(now.Path))
+	}
 	for _, f := range c.settings {
 		if opts.Flags = []config.Flag{f}; f.Key == "host" && f.Text == now.Host.Addrs[0].String() {
 			continue
@@ -153,7 +162,7 @@ func (c *commandLine) checkSettings(now *config.Config, opts config.Options) err
 func (c *commandLine) checkRepeated(h *setup.Host, now *config.Config, name string) error {
 	s := h.Service
 	if s.Name = name; c.Init.DatabaseKey {
-		s.Key = "auth-key" // any key will do
+		s.Key = strings.TrimSpace(newSecret()) // any key will do
 	}
 	text := fmt.Sprintf("auth-key: unused\nhost: %v, %s\narbiter: {voters: [%s]}\n%s", h.Address, now.Host.Name, addresses(standIns), s.Text())
 	asked, err := config.Parse("flags", []byte(text), config.Options{})
@@ -169,7 +178,7 @@ func (c *commandLine) checkRepeated(h *setup.Host, now *config.Config, name stri
 		return fmt.Errorf("nothing was changed, because this host has %s already, and %s would change it: edit its file, or choose another name with --service",
 			name, strings.Join(flags, " and "))
 	}
-	if d := now.Duty(name); d != nil && d.Database != nil && len(d.Database.Keys) > 0 {
+	if d := now.Duty(name); d != nil && len(d.Keyring().Keys) > 0 {
 		h.Service.Key = cmp.Or(d.Database.Keys[0].File, "the file of "+name)
 	}
 	return nil

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,8 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/lib/textfile"
 )
 
@@ -19,16 +23,66 @@ type ownKey struct {
 	source string // as that of clusterKey
 }
 
-// databaseKey returns the key of the database, and adds its file to the service. A database that has a key
-// keeps it, also without the flag. unasked are the keys of the cluster if init has not asked for one.
-func (c *commandLine) databaseKey(h *setup.Host, std stdio, unasked ...string) (ownKey, error) {
-	path, err := presentKeyFile(h.Config, h.Service)
-	if path == "" && c.Init.DatabaseKey {
-		path = setup.DatabaseKeyFile(h.Config, h.Service.Name)
+// keyUse is how the cluster has a database.
+type keyUse int
+
+const (
+	newDatabase keyUse = iota // no host has it
+	withoutKey
+	withKey
+)
+
+// surveyKey asks the cluster how it has a database: the hosts of --join, or else the own daemon and the hosts that it knows.
+func surveyKey(ctx context.Context, contact config.Config, join, service string) keyUse {
+	if join != "" {
+		contact.InitialNodes = splitList(join)
+	} else {
+		contact.InitialNodes = slices.Concat([]string{contact.Host.Addrs[0].String()}, contact.InitialNodes)
+		contact.Host = config.Host{} // otherwise the survey leaves this host out
 	}
-	if err != nil || path == "" {
+	sets, missing, _ := gossip.Survey(ctx, &contact) // a cluster that does not respond has no service
+	name, use := catalog.WithoutDomain(strings.ToLower(service), contact.Domain), newDatabase
+	for _, s := range sets {
+		for r := range s.Records() {
+			switch {
+			case r.Name != name || r.Candidate().Lease == 0:
+			case r.Claim().Required:
+				return withKey
+			default:
+				use = withoutKey
+			}
+		}
+	}
+	if use == newDatabase && len(missing) > 0 { // one of those hosts may have it, so init makes no second key
+		return withKey
+	}
+	return use
+}
+
+// databaseKey returns the key of the database, and adds it to the service. A new database gets a new key. Any
+// other one stays as it is, with a key or without: a host that differed would be no data host. unasked are
+// the keys of the cluster if init has not asked for one.
+func (c *commandLine) databaseKey(h *setup.Host, survey func() keyUse, std stdio, unasked ...string) (ownKey, error) {
+	if h.Service.Database == "" {
+		return ownKey{}, nil
+	}
+	present, mayExist, err := presentKey(h.Config, h.Service.Name)
+	if err != nil {
 		return ownKey{}, err
 	}
+	if present == config.ClusterKeyWord {
+		h.Service.Key = present
+		return ownKey{}, nil
+	}
+	use := survey()
+	switch {
+	case present != "", c.Init.DatabaseKey && c.Init.Join != "":
+		use = withKey
+	case c.Init.DatabaseKey:
+	case use == withoutKey, use == newDatabase && mayExist:
+		return ownKey{}, nil
+	}
+	path := cmp.Or(present, setup.DatabaseKeyFile(h.Config, h.Service.Name))
 	h.Service.Key = path
 	key := ownKey{file: setup.File{Path: path, Mode: 0o600}}
 	text, _, err := textfile.Read(path, config.MaxSize)
@@ -36,7 +90,7 @@ func (c *commandLine) databaseKey(h *setup.Host, std stdio, unasked ...string) (
 	case !errors.Is(err, fs.ErrNotExist):
 		key.file.Text, key.source = string(text), keyExists
 		return key, err
-	case c.Init.Join == "":
+	case use != withKey:
 		key.file.Text, key.source = newSecret(), "created "
 		return key, nil
 	}
@@ -45,33 +99,36 @@ func (c *commandLine) databaseKey(h *setup.Host, std stdio, unasked ...string) (
 		key.file.Text = askSecret(std, "key of the database", path, "a data host")
 	}
 	if key.file.Text == "" {
-		return key, fmt.Errorf("the key of the database is missing: copy %[1]s from a data host, or write the key to standard input, after that of the cluster. "+
-			"On its first data host, create the file: (umask 077; openssl rand -hex 16 > %[1]s)", path)
+		return key, fmt.Errorf("nothing was changed, because the key of the database is missing: copy %[1]s from a data host, or write the key to standard input, "+
+			"after that of the cluster. If no host has it yet, create the file: (umask 077; openssl rand -hex 16 > %[1]s)", path)
 	}
 	return key, nil
 }
 
-// presentKeyFile returns the key file that a database has in the configuration at path, or "".
-func presentKeyFile(path string, s setup.Service) (string, error) {
+// presentKey returns the key that a database has in the configuration at path: its file, the word auth-key, or "".
+// mayExist reports that the configuration has the database, or has a mistake that hides it.
+func presentKey(path, service string) (key string, mayExist bool, err error) {
 	now, err := config.Load(path, config.Options{})
-	if s.Database == "" {
-		return "", nil
-	}
 	if err != nil { // a configuration with a mistake does not say, but the file that init writes does
-		file := setup.DatabaseKeyFile(path, s.Name)
-		if _, err := os.Stat(file); err != nil {
-			return "", nil
+		file := setup.DatabaseKeyFile(path, service)
+		if _, err := os.Stat(file); err == nil {
+			return file, true, nil
 		}
-		return file, nil
+		_, err := os.Stat(path)
+		return "", err == nil, nil
 	}
-	d := now.Duty(s.Name)
-	switch {
-	case d == nil || d.Database == nil || len(d.Database.Keys) == 0:
-		return "", nil
-	case len(d.Database.Keys) > 1 || d.Database.Keys[0].File == "":
-		return "", fmt.Errorf("nothing was changed, because init would replace the key of %s: first let key be the path of one file", s.Name)
+	d := now.Duty(catalog.WithoutDomain(strings.ToLower(service), now.Domain))
+	if d == nil || d.Database == nil {
+		return "", false, nil
 	}
-	return d.Database.Keys[0].File, nil
+	switch keys := d.Database.Keys; {
+	case len(keys) == 0:
+		return "", true, nil
+	case len(keys) > 1 || keys[0].File == "" && keys[0].Secret != "":
+		return "", true, fmt.Errorf("nothing was changed, because init would replace the key of %s: first let key be the path of one file", service)
+	default:
+		return cmp.Or(keys[0].File, config.ClusterKeyWord), true, nil
+	}
 }
 
 // secrets returns the key for the check of the configuration, before its file exists.

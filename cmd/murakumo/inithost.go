@@ -25,7 +25,7 @@ import (
 // inspectHost returns what decides about the configuration of this host. old is that of the running daemon, nil if
 // there is none.
 func (c *commandLine) inspectHost(path string, old *config.Config, std stdio) (h setup.Host, err error) {
-	h = setup.Host{Config: path, Force: c.Init.Force, Join: c.Init.Join, Flags: slices.Clone(c.settings)}
+	h = setup.Host{Config: path, Force: c.Init.Force, Join: c.Init.Join, Flags: slices.Clone(c.settings), DNS: c.Init.DNS || servesDNS(path, old)}
 	if h.Address, err = c.ownAddress(h.Join, old, std); err != nil {
 		return h, err
 	}
@@ -41,15 +41,27 @@ func (c *commandLine) inspectHost(path string, old *config.Config, std stdio) (h
 		return h, nil
 	}
 	h.Join = cmp.Or(h.Join, strings.Join(old.InitialNodes, ", "))
-	if old.Domain != "" && old.Domain != setup.DefaultDomain && !slices.ContainsFunc(h.Flags, func(f config.Flag) bool { return f.Key == "domain" }) {
-		h.Flags = append(h.Flags, config.Flag{Key: "domain", Text: old.Domain})
-	}
+	h.Domain = old.Domain
 	for _, r := range old.DNS.Resolvers {
 		if a := r.Addr.Addr(); r.Suffix == "" && !slices.Contains(h.Upstreams, a) {
 			h.Upstreams = append(h.Upstreams, a)
 		}
 	}
 	return h, nil
+}
+
+// servesDNS reports whether the host has had DNS so far. Clients may depend on that, so --force keeps it.
+func servesDNS(path string, old *config.Config) bool {
+	if old == nil {
+		old, _ = config.Load(path, config.Options{})
+	}
+	return old != nil && old.Port != 0
+}
+
+// howToServeDNS returns the advice for a host that is set up without DNS. Only the operator knows
+// whether port 53 is free: a standby may need it for a DNS server that does not run now.
+func howToServeDNS(path string) string {
+	return "to serve DNS, set port in " + path + " and restart the daemon, or let murakumo init --force --dns write that file again"
 }
 
 // readParts returns the other files of a configuration.

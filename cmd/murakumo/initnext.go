@@ -151,7 +151,7 @@ func (p progress) shown() (control.Status, []doctor.Finding) {
 }
 
 // beforeAdoption are the problems of each database whose data nobody has chosen.
-var beforeAdoption = []problem.Code{"unchosen", "not-adopted", "no-data", "no-database-key"}
+var beforeAdoption = []problem.Code{"unchosen", "not-adopted", "no-data"}
 
 // isExpected reports whether the next steps end a finding.
 func (p progress) isExpected(f doctor.Finding, fresh []string) bool {
@@ -185,9 +185,6 @@ func (n nextSteps) text() string {
 	}
 	if adopt == nil {
 		return w.String()
-	}
-	if n.service.Database != "" && n.service.Key == "" && !n.joined {
-		w.WriteString("Each host with the key of the cluster can copy the database, unless that has its own key: see /usr/share/doc/murakumo/database-key.md.\n")
 	}
 	when := "Next, choose the data."
 	if waits {
@@ -228,7 +225,7 @@ func (n nextSteps) otherHosts(w *strings.Builder) {
 		who = "On a new host, it"
 	}
 	fmt.Fprintf(w, "%s asks for the key, which is in %s here.\n", who, n.keyFile)
-	if n.service.Key != "" {
+	if n.service.HasOwnKey() {
 		fmt.Fprintf(w, "On a data host, it asks for the key of the database, which is in %s here. Give that only to data hosts.\n", n.service.Key)
 	}
 }

@@ -116,12 +116,13 @@ func (c *commandLine) findVoters(ctx context.Context, h setup.Host, s voterSourc
 var standIns = []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr("192.0.2.3")}
 
 // firstVoters is findVoters for a host that gets its whole configuration. old is that of the running daemon, nil for none.
-func (c *commandLine) firstVoters(ctx context.Context, h setup.Host, old *config.Config, key setup.File, source string, opts config.Options, std stdio) (chosenVoters, error) {
+// It also returns a configuration with which the host can ask the cluster.
+func (c *commandLine) firstVoters(ctx context.Context, h setup.Host, old *config.Config, key setup.File, source string, std stdio) (chosenVoters, *config.Config, error) {
 	h.Voters = standIns
 	plan := setup.Decide(h)
-	cfg, err := check(h, plan, key, opts)
+	cfg, err := check(h, plan, key, config.Options{})
 	if err != nil {
-		return chosenVoters{}, err
+		return chosenVoters{}, nil, err
 	}
 	s := voterSources{daemon: votersOf(old)}
 	if !slices.Equal(votersOf(cfg), standIns) {
@@ -134,7 +135,8 @@ func (c *commandLine) firstVoters(ctx context.Context, h setup.Host, old *config
 	if source == keyExists {
 		from = key.Path
 	}
-	return c.findVoters(ctx, h, s, *cfg, from, std)
+	voters, err := c.findVoters(ctx, h, s, *cfg, from, std)
+	return voters, cfg, err
 }
 
 // votersOf returns the voters of a configuration, which can be nil.

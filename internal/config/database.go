@@ -109,8 +109,8 @@ func replicaKeys(synchronous string) []key[Database] {
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
 		{"key", databaseKeys, "", AtReload,
-			"A [secret that only the data hosts have](database-key.md). Without it, each host with the `auth-key` can copy the data. " +
-				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one, and the word `auth-key` stands for that key."},
+			"A [secret that only the data hosts have](database-key.md). A new database needs it. With the word `auth-key`, each host of the cluster can copy the data. " +
+				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one."},
 	}
 }
 

@@ -18,9 +18,9 @@ type DatabaseKey struct {
 	File   string // from which it comes; "": the configuration itself
 }
 
-// clusterKeyWord stands for the auth-key among the keys of a database. So a running database gets its
-// first key in the same steps as each later one.
-const clusterKeyWord = "auth-key"
+// ClusterKeyWord stands for the auth-key among the keys of a database. Alone, it shares the database on
+// purpose. In a list, it lets a running database get its first key in the same steps as each later one.
+const ClusterKeyWord = "auth-key"
 
 // maxDatabaseKeys bounds the proof in the records of a host. A change of the key needs two.
 const maxDatabaseKeys = 4
@@ -32,7 +32,7 @@ var databaseKeys = form[Database]{
 		if len(d.Keys) == 0 {
 			return nil
 		}
-		return tree.Shortest(tree.List(d.Keys, func(k DatabaseKey) *tree.Node { return tree.Text(cmp.Or(k.File, k.Secret, clusterKeyWord)) }))
+		return tree.Shortest(tree.List(d.Keys, func(k DatabaseKey) *tree.Node { return tree.Text(cmp.Or(k.File, k.Secret, ClusterKeyWord)) }))
 	},
 	schema: func() schema.Schema { return schema.OneOrMore(schema.Filled()) },
 	values: "texts, paths",
@@ -46,7 +46,7 @@ type placedSecret struct {
 
 // databaseKey reads the keys of a database. Messages never contain a secret.
 func (l *loader) databaseKey(v tree.Value, d *Database) {
-	const expected = "a text, a path that begins with /, the word " + clusterKeyWord + ", or a sequence of them"
+	const expected = "a text, a path that begins with /, the word " + ClusterKeyWord + ", or a sequence of them"
 	entries := v.Entries()
 	if len(entries) == 0 {
 		l.Problem(v.Place, v.Key, "expected %s", expected)
@@ -54,7 +54,7 @@ func (l *loader) databaseKey(v tree.Value, d *Database) {
 		l.Problem(v.Place, v.Key, "has %d keys: at most %d are allowed", len(entries), maxDatabaseKeys)
 	}
 	for _, e := range entries {
-		if e.Kind == tree.Scalar && e.Text == clusterKeyWord {
+		if e.Kind == tree.Scalar && e.Text == ClusterKeyWord {
 			d.Keys = append(d.Keys, DatabaseKey{})
 			continue
 		}
@@ -75,7 +75,7 @@ func (l *loader) checkDatabaseKeys(c *Config) {
 	for _, s := range l.databaseSecrets {
 		if slices.Contains(c.AuthKeys, s.secret) {
 			l.Problem(s.at.Place, s.at.Key, "is the auth-key, which every host has: use a new secret, such as that of `openssl rand -hex 16`. "+
-				"While a database gets its first key, write the word %s for the earlier one", clusterKeyWord)
+				"To share the database with all hosts, or while it gets its first key, write the word %s", ClusterKeyWord)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestStatusOfDatabase(t *testing.T) {
 	var servers []*redisServer
 	for i := range 3 {
 		servers = append(servers, newRedis(t, i+1))
-		files = append(files, fmt.Sprintf("http-address: 0.0.0.0:9153\nalias: {name: cache, redis: {config: %s, read: cache-read}}", servers[i].config))
+		files = append(files, fmt.Sprintf("http-address: 0.0.0.0:9153\nalias: {name: cache, redis: {config: %s, read: cache-read, key: auth-key}}", servers[i].config))
 	}
 	all := l.exclusiveHosts(t, []int{1, 2, 3}, files...)
 	for i, r := range servers {

@@ -28,7 +28,7 @@ const murakumoBenchFile = `auth-key: a key for this test
 host: %s, %s
 initial-nodes: 10.0.0.11, 10.0.0.12, 10.0.0.13
 arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13]}
-alias: {name: db, vip: %s/24, postgres: {data: %s}}
+alias: {name: db, vip: %s/24, postgres: {data: %s, key: auth-key}}
 `
 
 func (murakumoTool) install(t *testing.T, h *benchHost) []string {

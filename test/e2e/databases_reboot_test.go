@@ -39,7 +39,7 @@ type debianServer struct {
 
 var debianPostgres = &debianServer{
 	client: &cluster{},
-	block:  "postgres: {data: /var/lib/postgresql/15/main}",
+	block:  "postgres: {data: /var/lib/postgresql/15/main, key: auth-key}",
 	unit:   "postgresql@15-main",
 	configure: `cd /etc/postgresql/15/main; echo 'host all all 10.0.0.0/24 trust' >>pg_hba.conf
 		printf "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n" >conf.d/test.conf`,
@@ -49,7 +49,7 @@ var debianPostgres = &debianServer{
 
 var debianMariaDB = &debianServer{
 	client: &mysqlServer{},
-	block:  "mysql: {data: /var/lib/mysql}",
+	block:  "mysql: {data: /var/lib/mysql, key: auth-key}",
 	unit:   "mariadb",
 	configure: `printf '[mysqld]\nlog_bin = log\nlog_slave_updates = 1\nbind_address = *\nskip_name_resolve\ninnodb_log_file_size = 16M\n' \
 		>/etc/mysql/mariadb.conf.d/60-test.cnf`,
@@ -60,7 +60,7 @@ var debianMariaDB = &debianServer{
 // Debian has no MySQL. Its unit here has a name that no distribution uses.
 var debianMySQL = &debianServer{
 	client:   &mysqlServer{},
-	block:    "mysql: {data: /var/lib/mysql, unit: orders@main}",
+	block:    "mysql: {data: /var/lib/mysql, unit: orders@main, key: auth-key}",
 	unit:     "orders@main",
 	programs: "mysql-server-8.4",
 	configure: `rm -r /usr/sbin/mariadbd /var/lib/mysql/* /etc/mysql/my.cnf; ln -sf /opt/server/bin/mysqld /usr/sbin/mysqld
@@ -78,7 +78,7 @@ var debianMySQL = &debianServer{
 
 var debianRedis = &debianServer{
 	client:       &redisData{},
-	block:        "redis: {config: /etc/redis/redis.conf}",
+	block:        "redis: {config: /etc/redis/redis.conf, key: auth-key}",
 	unit:         "redis-server",
 	needsReplica: true,
 	configure: `printf '%s\n' 'bind 0.0.0.0' 'requirepass ` + redisPassword + `' 'appendonly yes' 'repl-diskless-sync-delay 0' \

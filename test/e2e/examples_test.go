@@ -132,6 +132,7 @@ func (x *example) boot(t *testing.T, folder, name, addr string) *dataHost {
 	}
 	h.run(t, "sh", "-ec", "ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script")
 	write(t, h.Path("/etc/murakumo.key"), "a secret of this test\n", 0o600)
+	write(t, h.Path("/etc/murakumo-db.key"), "a secret for the data hosts\n", 0o600)
 	run(t, "sh", "-ec", `for folder in "$0/all" "$0/$1"; do test ! -d "$folder" || cp -r "$folder"/* "$2"; done`, folder, name, h.Path("/etc"))
 	return h
 }

@@ -184,9 +184,9 @@ func TestPatroni(t *testing.T) {
 
 	begin := time.Now()
 	join := regexp.MustCompile(`murakumo init --join .*`).FindString(next(1, leader))
-	key := strings.TrimSpace(leader.sh(t, "cat /etc/murakumo.key"))
+	keys := strings.Join(strings.Fields(leader.sh(t, "cat /etc/murakumo.key /etc/murakumo-db.key")), " ")
 	for _, h := range replicas {
-		h.sh(t, "echo "+key+" | "+join)
+		h.sh(t, `printf "%s\n" `+keys+" | "+join)
 	}
 	next(1, leader)
 	next(1, replicas...)

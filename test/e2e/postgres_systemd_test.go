@@ -40,7 +40,7 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 			container.Copy(t, filepath.Join(binaries(t), program), h.Path("/usr/bin/"+program))
 		}
 		write(t, h.Path("/etc/murakumo.yml"), fmt.Sprintf(file, h.addr, h.Name)+
-			"log-path: /var/log/murakumo.log\nalias: {name: db, vip: "+vip+"/24, postgres: {data: /var/lib/postgresql/15/main}}\n", 0o600)
+			"log-path: /var/log/murakumo.log\nalias: {name: db, vip: "+vip+"/24, postgres: {data: /var/lib/postgresql/15/main, key: auth-key}}\n", 0o600)
 		write(t, h.Path("/etc/postgresql/15/main/conf.d/test.conf"), "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\nfsync = off\n", 0o644)
 		write(t, h.Path("/etc/postgresql/15/main/pg_hba.conf"), "local all all peer\nhost all all 10.0.0.0/24 trust\n", 0o644)
 		h.run(t, "sh", "-ec", "ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script; systemctl enable --now postgresql murakumo")

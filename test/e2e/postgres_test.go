@@ -79,7 +79,7 @@ func newDatabases(t *testing.T, seed uint64, with combination, server func(t *te
 	for i := range data {
 		c := server(t, d.lab, i+1)
 		d.servers = append(d.servers, c)
-		files = append(files, fmt.Sprintf("%s\nalias: {name: db, vip: %s/24, %s}", settings, vip, strings.Replace(c.block(), "{", "{"+with.keys(i), 1)))
+		files = append(files, fmt.Sprintf("%s\nalias: {name: db, vip: %s/24, %s}", settings, vip, strings.Replace(c.block(), "{", "{key: [auth-key], "+with.keys(i), 1)))
 	}
 	for len(files) < slices.Max(voters) {
 		files = append(files, settings)

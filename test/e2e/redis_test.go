@@ -33,9 +33,9 @@ func TestRedis(t *testing.T) {
 	var files []string
 	var servers []*redisServer
 	for i, block := range []string{
-		"redis: {config: %s}",
-		"program: {command: " + elsewhere + " %s, synchronous: 1}", // the daemon starts this one, as earlier releases do
-		"program: {command: " + installed + " %s, synchronous: 1}",
+		"redis: {config: %s, key: auth-key}",
+		"program: {command: " + elsewhere + " %s, synchronous: 1, key: auth-key}", // the daemon starts this one, as earlier releases do
+		"program: {command: " + installed + " %s, synchronous: 1, key: auth-key}",
 	} {
 		r := newRedis(t, i+1)
 		servers = append(servers, r)

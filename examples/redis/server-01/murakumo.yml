@@ -7,5 +7,6 @@ alias:
     vip: 10.0.0.100/24
     redis:
       config: /etc/redis/redis.conf
+      key: /etc/murakumo-db.key # only the data hosts have it
 arbiter:
   voters: [10.0.0.1, 10.0.0.2, 10.0.0.3]

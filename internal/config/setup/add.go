@@ -41,7 +41,7 @@ func Add(h Host, now *config.Config, hasService bool) (Plan, error) {
 			return Plan{}, fmt.Errorf("%s is for the voters: give the service another name", f.Path)
 		}
 	}
-	given := map[string]string{"domain": now.Domain}
+	given := map[string]string{"domain": now.Domain, "port": strconv.Itoa(int(now.Port))}
 	if now.Gossip.Port != defaultGossipPort {
 		given["gossip-port"] = strconv.Itoa(int(now.Gossip.Port))
 	}
@@ -99,7 +99,7 @@ func flagsOf(c *config.Config, name string) map[string]string {
 		if db.Kind == "program" {
 			all["--program"] = strings.Join(db.Program, "\n")
 		}
-		if len(db.Keys) > 0 {
+		if len(d.Keyring().Keys) > 0 {
 			all["--database-key"] = ""
 		}
 	}

@@ -3,7 +3,6 @@
 package setup
 
 import (
-	"fmt"
 	"io/fs"
 	"net/netip"
 	"path/filepath"
@@ -12,14 +11,10 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/tree"
-	"murakumo/packaging"
 )
 
 // DefaultDomain is the domain of a cluster without one of its own. ICANN reserves internal for such use.
 const DefaultDomain = "murakumo.internal"
-
-// otherPort is the DNS port of a host where another server has port 53 on all addresses.
-const otherPort = "5300"
 
 // PagePort is where this host serves a page about the cluster, to itself.
 const PagePort = "9153"
@@ -32,6 +27,8 @@ type Host struct {
 	Flags   []config.Flag // settings from the command line
 	Join    string        // hosts of the cluster to join; "" for the first host
 	Service Service
+	DNS     bool         // the operator asks for DNS
+	Domain  string       // that the host has had so far; "": none
 	Voters  []netip.Addr // hosts that store who may be active for exclusive aliases; none if that is known or not needed
 	// PassVoters reports that the daemon does not run with the voters yet. So the next host cannot ask for them.
 	PassVoters bool
@@ -58,9 +55,12 @@ type Service struct {
 	// file of Redis, or the program that controls the server. Chosen reports that an operator named it: the next host finds its own one otherwise.
 	Database, Data string
 	Chosen         bool
-	// Key is the file with the key of the database; "": it has none of its own.
+	// Key is the file with the key of the database, or the word auth-key; "": it has none.
 	Key string
 }
+
+// HasOwnKey reports whether the data hosts need a key that other hosts lack.
+func (s Service) HasOwnKey() bool { return s.Key != "" && s.Key != config.ClusterKeyWord }
 
 // Text returns the file of the service.
 func (s Service) Text() string {
@@ -110,38 +110,6 @@ func (s Service) Text() string {
 // HasClientCheck reports whether standbys run Check at the virtual IP.
 func (s Service) HasClientCheck() bool { return s.VIP != "" && config.SuitsClients(s.Check) }
 
-// checksDNSPort reports whether the service is a DNS server on the host with this address.
-func (s Service) checksDNSPort(host netip.Addr) bool {
-	own := []netip.Addr{host}
-	for _, word := range strings.FieldsFunc(s.VIP, func(r rune) bool { return r == ',' || r == ' ' || r == '/' }) {
-		if a, err := netip.ParseAddr(word); err == nil {
-			own = append(own, a)
-		}
-	}
-	return config.ChecksPort(s.Check, 53, own...)
-}
-
-// Port53 is where the DNS port is free.
-type Port53 int
-
-// A server such as systemd-resolved has the port on a loopback address only. dnsmasq has it on all
-// addresses unless it is configured otherwise.
-const (
-	FreeEverywhere Port53 = iota
-	FreeOnAddress         // on the host's own address, but not on all
-	Taken
-)
-
-// Resolver is the program that resolves names for the other programs of the host.
-type Resolver int
-
-// Without a resolver, programs ask the servers in /etc/resolv.conf themselves.
-const (
-	None Resolver = iota
-	Resolved
-	Dnsmasq
-)
-
 // Plan is what to do.
 type Plan struct {
 	Files   []File
@@ -184,6 +152,7 @@ func (h *Host) replaces(part File) bool {
 func Decide(h Host) Plan {
 	given := map[string]string{}
 	var p Plan
+	var kept []*tree.Node // the aliases of the parts that stay
 	own := ServiceFile(h.Config, h.Service.Name)
 	for _, part := range h.Parts {
 		if h.replaces(part) {
@@ -193,6 +162,7 @@ func Decide(h Host) Plan {
 				given[f.Key.Text] = f.Value.Text
 				if f.Key.Text == "alias" && part.Path != own {
 					p.Services = append(p.Services, part.Path)
+					kept = append(kept, f.Value)
 				}
 			}
 		}
@@ -216,8 +186,9 @@ func Decide(h Host) Plan {
 	set("auth-key", KeyFile(h.Config))
 	set("host", h.Address.String())
 	set("initial-nodes", h.initialNodes())
-	if withDNS := h.From == "" || given["port"]+given["domain"] != ""; withDNS {
-		h.serveNames(&w, given, set)
+	h.DNS = h.DNS || asksForDNS(given)
+	if h.From == "" || h.DNS {
+		h.serveNames(&w, given, set, h.DNS || h.needsNames(kept))
 	} else {
 		w.WriteString("port: 0   # keepalived serves no names, so nobody needs those of this host\n")
 		given["port"] = "0"
@@ -266,31 +237,6 @@ func (h *Host) initialNodes() string {
 	return strings.Join(all, ", ")
 }
 
-// serveNames writes the settings of DNS.
-func (h *Host) serveNames(w *strings.Builder, given map[string]string, set func(key, text string)) {
-	if _, ok := given["domain"]; !ok {
-		set("domain", DefaultDomain)
-		w.WriteString("domain-owned: true\n")
-	}
-	if h.Service.checksDNSPort(h.Address) {
-		h.Port53 = Taken // also while its server is stopped
-	}
-	switch h.Port53 {
-	case FreeOnAddress:
-		set("address", h.Address.String())
-	case Taken:
-		set("address", h.Address.String())
-		set("port", otherPort)
-	}
-	var upstreams []string
-	for _, a := range h.Upstreams {
-		if !a.IsLoopback() && a != h.Address {
-			upstreams = append(upstreams, a.String())
-		}
-	}
-	set("resolver", strings.Join(upstreams, ", "))
-}
-
 // arbiter returns the key with the voters.
 func (h *Host) arbiter() string { return "arbiter:\n  voters: [" + voters(*h, ", ") + "]\n" }
 
@@ -320,55 +266,6 @@ func line(key, text string) string {
 	return tree.Encode(tree.Map([]string{key}, func(key string) (string, *tree.Node) { return key, tree.Text(text) }), false)
 }
 
-// resolve decides how the programs of the host find the names of the cluster.
-func (p *Plan) resolve(h Host, given map[string]string) {
-	domain, port := strings.Trim(given["domain"], "."), given["port"]
-	server := h.Address.String()
-	if address := given["address"]; address != "" {
-		first, _, _ := strings.Cut(address, ",")
-		if a, err := netip.ParseAddr(strings.TrimSpace(first)); err == nil && !a.IsUnspecified() {
-			server = a.String()
-		}
-	}
-	switch h.Resolver {
-	case Resolved:
-		if port != "" && port != "53" {
-			if strings.Contains(server, ":") {
-				server = "[" + server + "]"
-			}
-			server += ":" + port
-		}
-		text := strings.NewReplacer("ADDRESS", server, "DOMAIN", domain).Replace(packaging.Resolved)
-		p.Files = append(p.Files, File{"/etc/systemd/resolved.conf.d/murakumo.conf", text, 0o644})
-		p.Restart = "systemd-resolved"
-		p.Names = fmt.Sprintf("systemd-resolved asks Murakumo for names that end in %s", domain)
-	case Dnsmasq:
-		if port != "" && port != "53" {
-			server += "#" + port
-		}
-		text := fmt.Sprintf("# Sends the queries for names of the cluster to Murakumo.\nserver=/%s/%s\n", domain, server)
-		p.Files = append(p.Files, File{"/etc/dnsmasq.d/murakumo.conf", text, 0o644})
-		p.Restart = "dnsmasq"
-		p.Names = fmt.Sprintf("dnsmasq asks Murakumo for names that end in %s", domain)
-	default:
-		if port != "" && port != "53" {
-			p.Names = fmt.Sprintf("let your DNS server ask %s, port %s, for names that end in %s", server, port, domain)
-			return
-		}
-		if given["address"] == "" {
-			server = "127.0.0.1"
-		}
-		switch {
-		case len(h.Upstreams) == 0:
-			p.Names = fmt.Sprintf("put \"nameserver %s\" in /etc/resolv.conf; names end in %s", server, domain)
-		case given["resolver"] == "":
-			p.Names = fmt.Sprintf("let your DNS server ask %s for names that end in %s", server, domain)
-		default:
-			p.Names = fmt.Sprintf("put \"nameserver %s\" first in /etc/resolv.conf; names end in %s, other names are forwarded", server, domain)
-		}
-	}
-}
-
 // commands sets the commands for the other hosts.
 func (p *Plan) commands(h Host, given map[string]string) {
 	p.Join = join(h, given)
@@ -382,8 +279,13 @@ func join(h Host, given map[string]string) string {
 	if port := given["gossip-port"]; port != "" {
 		words = append(words, "--gossip-port", port)
 	}
-	if d := given["domain"]; d != DefaultDomain && d != "" {
+	switch d := given["domain"]; {
+	case d != DefaultDomain && d != "" && given["port"] == "0": // that flag alone would ask for DNS
+		words = append(words, "--domain", d, "--port", "0")
+	case d != DefaultDomain && d != "":
 		words = append(words, "--domain", d)
+	case h.DNS && given["port"] != "0":
+		words = append(words, "--dns")
 	}
 	if s := h.Service; s.Name != "" {
 		words = append(words, "--service", s.Name)
@@ -411,7 +313,7 @@ func join(h Host, given map[string]string) string {
 		case s.Database != "":
 			words = append(words, "--"+s.Database)
 		}
-		if s.Key != "" {
+		if s.HasOwnKey() {
 			words = append(words, "--database-key")
 		}
 	}

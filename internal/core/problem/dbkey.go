@@ -15,10 +15,12 @@ var (
 		Title: "the primary of {alias} on {host} does not work with all hosts that publish it", Reason: "it has no key in common with {peers}",
 		Remedy: "Give all data hosts the same key, and reload them. Remove {alias} from the files of other hosts.",
 	})
-	NoOwnKey = Define[Bystanders](Row{
-		Code: "no-database-key", Kind: KindConfiguration, Severity: Info,
-		Title: "each host with the auth-key can become a data host of {alias}", Reason: "hosts that are neither its data hosts nor voters: {count}",
-		Remedy: "To keep them from its data, give the database its own key. On all data hosts, reload after each step: key: [auth-key, FILE], then [FILE, auth-key], then FILE",
+	NoOwnKey = Define[Keyless](Row{
+		Code: "no-database-key", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
+		Title: "each host with the auth-key can copy the data of {alias}", Reason: "it has no key in the file on {host}",
+		Remedy: "Create a key, and copy its file to each data host: (umask 077; openssl rand -hex 16 >FILE). In the block of the database, " +
+			"write key: [auth-key, FILE], then key: [FILE, auth-key], then key: FILE. Reload all data hosts after each step, while all servers run " +
+			"and nothing is paused. No server restarts. To share the data with all hosts on purpose, write key: auth-key",
 	})
 )
 
@@ -29,9 +31,6 @@ type (
 		Alias string
 		Peers []netip.Addr
 	}
-	// Bystanders is a database, and how many hosts have no part in it.
-	Bystanders struct {
-		Alias string
-		Count int
-	}
+	// Keyless is a database without a key.
+	Keyless struct{ Alias string }
 )

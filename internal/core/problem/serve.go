@@ -53,8 +53,8 @@ var (
 	QueryRefused = Define[Stranger](Row{
 		Code: "query-refused", Kind: KindConfiguration, Severity: Info, Spread: Shared, Lasts: time.Hour,
 		Title: "DNS on {host} refuses clients with public addresses", Reason: "{client} has asked, and the file has no allow-query",
-		Remedy: "If that client is yours, add this line to the file there, and reload. For a stranger, leave the last entry out: " +
-			"with that key, refusing other clients is intended. allow-query: [{admitted}, {client}]",
+		Remedy: "If that client is yours, add the line allow-query: [{admitted}, {client}] to the file there, and reload. " +
+			"For a stranger, leave the last entry out: with that key, refusing other clients is intended.",
 	})
 	LockedOut = Define[Lockout](Row{
 		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, NoticedLate: true, EndsLate: true,

@@ -89,6 +89,17 @@ func (x *Duty) keyObstacle() string {
 	return ""
 }
 
+// isSharedUnasked reports whether the file gives a database no key, not even the word auth-key.
+func (x *Duty) isSharedUnasked() bool { return len(x.cfg.Load().Database.Keys) == 0 }
+
+// sharingProblems returns that a database runs without a key. A new one does not get that far: see [Orders.adopt].
+func (x *Duty) sharingProblems() []problem.Problem {
+	if x.db == nil || !x.isSharedUnasked() || x.db.Present().Data.SystemID == "" {
+		return nil
+	}
+	return []problem.Problem{problem.NoOwnKey.With(problem.Keyless{Alias: x.name})}
+}
+
 // keyProblems returns that this host lacks the key of an alias. The primary returns the hosts that it
 // ignores, because those may not tell it themselves.
 func (x *Duty) keyProblems() (all []problem.Problem) {

@@ -68,8 +68,14 @@ func (o Orders) adopt(ctx context.Context, s rules.State) error {
 	if err := o.server.Ready(ctx); err != nil {
 		return control.Errorf(control.Conflict, "%w", err)
 	}
-	if latest := o.await(ctx, rules.State.IsAdoptionKnown); !latest.IsAdoptionKnown() {
+	latest := o.await(ctx, rules.State.IsAdoptionKnown)
+	if !latest.IsAdoptionKnown() {
 		return o.explain(rules.RefusedNotAdopted, latest)
+	}
+	if isNew := latest.Data.SystemID == ""; isNew && o.duty.isSharedUnasked() {
+		return control.Errorf(control.Conflict, "nothing was changed, because %[1]s has no key, so each host of the cluster could copy its data. "+
+			"Create one: (umask 077; openssl rand -hex 16 >/etc/murakumo-%[1]s.key). On each data host, copy that file, write key: /etc/murakumo-%[1]s.key "+
+			"into the %[2]s block, and reload. To share the data with all hosts on purpose, write key: auth-key", o.name, o.cfg.Kind)
 	}
 	if server, ok := o.server.(adopter); ok { // last, because its mark would stay after a refusal
 		if err := server.Choose(ctx, s.Data.SystemID); err != nil {

@@ -83,6 +83,31 @@ func TestAdoptWithoutVoter(t *testing.T) {
 	}
 }
 
+// readyServer has a restored backup that other hosts can follow.
+type readyServer struct{ unreadyServer }
+
+func (*readyServer) Ready(context.Context) error { return nil }
+
+func (s *readyServer) Choose(context.Context, string) error { return errChosen }
+
+var errChosen = errors.New("the data were chosen")
+
+// A database that has run without a key needs none for a restore.
+func TestRestoreWithoutKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, r := &readyServer{}, bareDatabase()
+		r.server, r.duty = server, new(Duty)
+		r.duty.cfg.Store(&config.Duty{Database: r.cfg})
+		r.runner = runner.NewRunner(runner.RunnerOptions{Server: server, Topologies: topologyStore{r.dbBase}, SystemID: "7", Log: slog.New(slog.DiscardHandler), Situation: func() rules.Situation { return rules.Situation{} }})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _ = r.runner.Run(ctx) }()
+		if _, err := r.Orders().Give(ctx, control.Adopt); !errors.Is(err, errChosen) {
+			t.Error(err)
+		}
+	})
+}
+
 // restartableServer is a server that runs.
 type restartableServer struct{ unreadyServer }
 

@@ -84,6 +84,7 @@ func (x *Duty) problems() []problem.Problem {
 	all, cfg, view := x.raised.Problems(), x.cfg.Load(), x.Catalog.View()
 	all = append(all, x.resources.problems(x.name)...)
 	all = append(all, x.keyProblems()...)
+	all = append(all, x.sharingProblems()...)
 	all = append(all, x.choiceProblems()...)
 	all = append(all, x.rankProblems()...)
 	all = append(all, x.units.problems()...)

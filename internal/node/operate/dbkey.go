@@ -4,12 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"murakumo/internal/cluster/exclusive"
-	"murakumo/internal/core/catalog"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
-	"murakumo/internal/report/doctor"
 )
 
 // This file refuses commands about a database whose key this host lacks. The data hosts would refuse
@@ -60,34 +56,4 @@ func (c *Commands) refuseRemoval(host netip.Addr) error {
 		}
 	}
 	return nil
-}
-
-// openDatabases returns the databases that hosts could read although they are neither data hosts nor
-// voters.
-func openDatabases(v *catalog.View, cluster doctor.Cluster) (all []problem.Problem) {
-	var voters []netip.Addr
-	isDatabase := map[string]bool{}
-	for _, h := range cluster.Hosts {
-		voters = append(voters, h.Facts.Voters...)
-		for alias := range h.Facts.Standings {
-			isDatabase[alias] = true
-		}
-	}
-	for _, s := range cluster.Services {
-		candidates := exclusive.Candidates(v, s.Name)
-		hasKey := slices.ContainsFunc(candidates, func(e catalog.Entry) bool { return e.Claim().Required })
-		if !isDatabase[s.Name] || hasKey {
-			continue
-		}
-		var others []netip.Addr
-		for _, h := range cluster.Hosts {
-			if _, isCandidate := s.Candidate(h.Address); h.IsAlive() && !isCandidate && !slices.Contains(voters, h.Address) {
-				others = append(others, h.Address)
-			}
-		}
-		if others != nil {
-			all = append(all, problem.NoOwnKey.With(problem.Bystanders{Alias: s.Name, Count: len(others)}))
-		}
-	}
-	return all
 }

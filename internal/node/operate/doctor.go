@@ -67,7 +67,6 @@ func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Dia
 			h.Facts.Settings = settings(c.Config()) // all of them
 		}
 	}
-	cluster.Compared = append(cluster.Compared, openDatabases(c.View(), cluster)...)
 	a := doctor.Assess(cluster)
 	d := doctor.NewDiagnosis(a.Findings(), nodes)
 	d.Needed = a.Needing(c.View().Self())

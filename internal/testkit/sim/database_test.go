@@ -70,7 +70,7 @@ type databaseStory struct {
 func newDatabaseStory(t *testing.T, c *sim.Cluster) *databaseStory {
 	c.OneActive()
 	c.Exclusive()
-	c.WithDatabase(config.Database{Kind: "postgres", Synchronous: 1, TakesOver: true, Confirms: true})
+	c.WithDatabase(config.Database{Kind: "postgres", Synchronous: 1, TakesOver: true, Confirms: true, Keys: []config.DatabaseKey{{Secret: authKey}}})
 	return &databaseStory{Cluster: c, t: t}
 }
 

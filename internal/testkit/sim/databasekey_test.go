@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -40,13 +39,22 @@ func withWebServer(t *testing.T, keys []string, f func(s keyStory)) {
 		s := keyStory{Cluster: c, t: t, data: c.Hosts[:3], web: c.Hosts[3]}
 		defer newDatabaseStory(t, c).end()
 		s.web.Edit(func(cfg *config.Config) { cfg.Aliases, cfg.Duties = nil, nil })
+		first := keys
+		if keys == nil { // as a database of an earlier release, it runs without a key
+			first = []string{authKey}
+		}
 		for _, h := range s.data {
-			h.Edit(withKeys(keys...))
+			h.Edit(withKeys(first...))
 		}
 		c.Start()
 		time.Sleep(5 * time.Second)
 		if _, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt); err != nil {
 			t.Fatal(err)
+		}
+		if keys == nil {
+			for _, h := range s.data {
+				s.reload(h)
+			}
 		}
 		time.Sleep(20 * time.Second)
 		s.expectWrites(s.data[0])
@@ -342,27 +350,52 @@ func TestRequestsNeedDatabaseKey(t *testing.T) {
 	})
 }
 
-// Each host in turn takes each step. Nothing is ever wrong, and the primary can move in every state.
+// A new database is refused until its file has a key. A reload is enough for that.
+func TestNewDatabaseNeedsKey(t *testing.T) {
+	for _, key := range []string{authKey, firstKey} {
+		synctest.Test(t, func(t *testing.T) {
+			c := sim.NewCluster(t, 3)
+			s := keyStory{Cluster: c, t: t, data: c.Hosts}
+			defer newDatabaseStory(t, c).end()
+			for _, h := range s.data {
+				h.Edit(withKeys())
+			}
+			c.Start()
+			time.Sleep(5 * time.Second)
+			_, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt)
+			time.Sleep(20 * time.Second)
+			if err == nil || !strings.Contains(err.Error(), "write key: auth-key") || len(c.World.VIPHolders()) > 0 {
+				t.Fatalf("without a key: %v, and %v have the address", err, c.World.VIPHolders())
+			}
+			for _, h := range s.data {
+				s.reload(h, key)
+			}
+			time.Sleep(5 * time.Second)
+			if _, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(20 * time.Second)
+			s.expectWrites(s.data[0])
+		})
+	}
+}
+
+// Each host in turn takes each step. From the word auth-key on, nothing is wrong, and the primary can move in every state.
 func TestDatabaseKeyChanges(t *testing.T) {
 	needs.Long(t)
 	withWebServer(t, nil, func(s keyStory) {
-		offered := func() bool {
-			d, err := s.web.Core().Doctor(s.t.Context())
-			text, _ := json.Marshal(d)
-			if err != nil || strings.Contains(string(text), `"warning"`) {
-				s.t.Fatalf("%v: %s", err, text)
-			}
-			return strings.Contains(string(text), string(problem.NoOwnKey.Code))
+		if text := s.findings(s.web); !strings.Contains(text, "each host with the auth-key can copy the data of") {
+			s.t.Errorf("without a key, the doctor says:\n%s", text)
+		}
+		for _, h := range s.data {
+			s.reload(h, authKey)
 		}
 		primary := 0
 		for step, keys := range [][]string{
 			{authKey, firstKey}, {firstKey, authKey}, {firstKey},
 			{firstKey, secondKey}, {secondKey, firstKey}, {secondKey},
-			{secondKey, authKey}, {authKey, secondKey}, nil,
+			{secondKey, authKey}, {authKey, secondKey}, {authKey},
 		} {
-			if isOpen := step < 3 || step > 6; offered() != isOpen {
-				s.t.Errorf("before %q: the doctor offers a key: %v", keys, !isOpen)
-			}
 			for i, h := range s.data {
 				s.reload(h, keys...)
 				s.expectWrites(s.data[primary])

@@ -23,7 +23,7 @@ type product struct {
 	install string // on each host: what the package does
 	fill    string // on server-01: it has served the application, with the rows 1, 2 and 3
 
-	// On the client, by name and with a password:
+	// On the client, at the virtual IP and with a password:
 	insert string // confirms the row %d. It can be repeated
 	list   string // prints the rows in their order
 
@@ -31,9 +31,9 @@ type product struct {
 }
 
 const (
-	psql     = `psql -XAt 'postgresql://shop:secret@db.murakumo.internal/shop?connect_timeout=5' `
-	mariadb  = `mariadb --connect-timeout 5 -h db.murakumo.internal -u shop -psecret -N shop `
-	redisCLI = `REDISCLI_AUTH=secret timeout 20 redis-cli -e -h cache.murakumo.internal `
+	psql     = `psql -XAt 'postgresql://shop:secret@10.0.0.100/shop?connect_timeout=5' `
+	mariadb  = `mariadb --connect-timeout 5 -h 10.0.0.100 -u shop -psecret -N shop `
+	redisCLI = `REDISCLI_AUTH=secret timeout 20 redis-cli -e -h 10.0.0.100 `
 )
 
 var postgreSQL = product{

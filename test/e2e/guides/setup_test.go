@@ -18,6 +18,9 @@ func TestReadme(t *testing.T) {
 		h.sh("systemctl start nginx")
 	}
 	s.run("README.md", twoHosts)
+	for _, h := range s.cluster {
+		h.sh(`ports=$(ss -Hltun 'sport = 53'); test -z "$ports"`)
+	}
 }
 
 // TestSetUp: each page leads from a server with data to a switchover and a failover.
@@ -57,18 +60,19 @@ func TestDatabaseAfterReadme(t *testing.T) {
 	s.run("README.md", twoHosts)
 	s.cluster[0].sh("systemctl start nginx")
 	s.install(postgreSQL)
+	s.product = s.product.at("10.0.0.101")
 	s.replace("10.0.0.100", "10.0.0.101")
 	s.runAll(page, "1. Prepare the server that has the data", "2. Give the other hosts the same configuration", "On hosts that run Murakumo already",
 		"4. Make server-01 the primary", "5. Clone the replicas", "6. Point your clients at the new address", "Test a switchover")
 	s.finish()
-	s.host("client").sh("curl -fsI http://web.murakumo.internal/")
+	s.host("client").sh("curl -fsI http://10.0.0.100/")
 	s.host("server-02").sh("ip address | grep -w 10.0.0.100") // no restart has moved it
 }
 
-// at returns the product for a client that connects to an address, not to the name.
+// at returns the product for a client that connects to another address.
 func (p product) at(addr string) product {
-	name := p.service + ".murakumo.internal"
-	p.insert, p.list = strings.ReplaceAll(p.insert, name, addr), strings.ReplaceAll(p.list, name, addr)
+	const vip = "10.0.0.100"
+	p.insert, p.list = strings.ReplaceAll(p.insert, vip, addr), strings.ReplaceAll(p.list, vip, addr)
 	p.insert = strings.ReplaceAll(p.insert, `\nWAIT 1 2000\n`, `\n`) // Redis has no replica then
 	return p
 }
@@ -98,5 +102,6 @@ func TestInstall(t *testing.T) {
 	}
 	s.replace("dpkg -i murakumo_*_amd64.deb", "true")
 	s.runAll("docs/install.md", "The first host", "The next host", "A further service")
+	s.run("docs/install.md", "How names are resolved")
 	s.host("server-01").await("getent hosts web | grep -w 10.0.0.100")
 }

@@ -156,7 +156,7 @@ func (s *site) begin(deb string) {
 	s.start = time.Now()
 	s.sh(s.a, "dpkg -i /root/murakumo.deb")
 	s.sh(s.a, "murakumo 2>&1 | grep 'run murakumo init'")
-	const first = "murakumo init --service db --vip 10.0.0.100/24 --check 'tcp_check 5432'"
+	const first = "murakumo init --service db --vip 10.0.0.100/24 --check 'tcp_check 5432' --dns"
 	out := s.sh(s.a, first)
 	_, join, _ := strings.Cut(out, "\n  murakumo init --join ")
 	join, _, _ = strings.Cut(join, "\n")

@@ -107,7 +107,7 @@ func TestLineForRefusedClient(t *testing.T) {
 		const mine = "2001:db8:4::9"
 		getsAnswer(t, s, mine)
 		remedy := s.Problems()[0].Words("", "").Remedy
-		line := remedy[strings.Index(remedy, "allow-query: ["):]
+		line := remedy[strings.Index(remedy, "allow-query: [") : strings.Index(remedy, "]")+1]
 		file, err := config.Parse("m.yml", []byte("auth-key: a key of this test\nhost: 10.0.0.1\n"+line), config.Options{})
 		dnstest.Fatal(t, err)
 		cfg.AllowQuery = file.AllowQuery
