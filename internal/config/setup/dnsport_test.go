@@ -55,7 +55,7 @@ func TestWhoServesDNS(t *testing.T) {
 		c.host.Config, c.host.Address, c.host.Resolver = "/etc/m.yml", voters[0], Resolved
 		p := Decide(c.host)
 		text := p.Files[0].Text
-		if hasPort := !strings.Contains(text, "\nport: 0"); hasPort != c.serves || (p.Restart != "") != c.serves {
+		if hasPort := !strings.Contains(strings.ReplaceAll(text, `"`, ""), "\nport: 0"); hasPort != c.serves || (p.Restart != "") != c.serves {
 			t.Errorf("%s: restarts %q, and writes:\n%s", name, p.Restart, text)
 		}
 		if next, _, _ := strings.Cut(p.Voter, " --from"); next != strings.TrimSpace("murakumo init --join 10.0.0.1 "+c.next) {
