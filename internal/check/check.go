@@ -34,23 +34,23 @@ var ErrUnknown = expr.ErrUnknown
 var ErrTakenOut = expr.ErrTakenOut
 
 // cannotTell marks a fault of this host that keeps a check from asking the service.
-func cannotTell(err error) error { return rewordedError{err.Error(), ErrUnknown} }
+func cannotTell(err error) error { return marked(err, ErrUnknown) }
 
 // ErrFull is in the refusal of a server that has no room for another client.
 var ErrFull = fmt.Errorf("the server is full: %w", ErrUnknown)
 
 // serverFull marks such a refusal. The server lives, so a health check cannot tell. For a client, it is a failure: see [AsTester].
-func serverFull(err error) error { return rewordedError{err.Error(), ErrFull} }
+func serverFull(err error) error { return marked(err, ErrFull) }
 
 // ErrNotReady is in the refusal of a server that says that it takes no clients at the moment, as while it starts.
 var ErrNotReady = errors.New("the server is not ready")
 
 // notReady marks such a refusal.
-func notReady(err error) error { return rewordedError{err.Error(), ErrNotReady} }
+func notReady(err error) error { return marked(err, ErrNotReady) }
 
 // A Probe runs a check once. It returns nil for success, and an error with [ErrUnknown] if it cannot tell. An error for failure
-// says what was tried, on which address, and what the response was, but contains
-// no password. If ctx ended first, the error wraps that of ctx.
+// says what was tried, on which address, and what was wrong. It has no password, and of a
+// server's response only numbers: see [WithAnswers]. If ctx ended first, the error wraps that of ctx.
 type Probe func(ctx context.Context) error
 
 // newProbe has a constructor for each check of expr.Signatures. The file of a check adds it.
@@ -78,9 +78,9 @@ func CompileAt(s *expr.Script, service netip.AddrPort, env ...string) Probe {
 			if argv := c.Program(); argv != nil {
 				return runProgram(ctx, argv, env, new(outputHead))
 			}
-			err := runOne(ctx, newProbe[c.Name](c))
+			err := runOne(ctx, inOwnWords(newProbe[c.Name](c)))
 			authorities.rereadIfUnknown(err)
-			return redact(c.Secrets(), err)
+			return err
 		}))
 	}
 }
@@ -93,8 +93,7 @@ func BeforeEach(ctx context.Context, begins func()) context.Context {
 }
 
 // forLog makes the text of an error fit for logs, mails and terminals: one line
-// without control characters, which a server can put into its certificate or
-// greeting. All timeouts get the same text.
+// without control characters, which a program can print. All timeouts get the same text.
 func forLog(err error) error {
 	if err == nil {
 		return nil
@@ -102,30 +101,6 @@ func forLog(err error) error {
 	text := printable(err.Error())
 	if errors.Is(err, context.DeadlineExceeded) {
 		text = strings.ReplaceAll(text, context.DeadlineExceeded.Error(), "timed out")
-	}
-	return rewordedError{text, err}
-}
-
-// redact replaces secrets in the text of an error, because a server may repeat
-// what it received.
-func redact(secrets []string, err error) error {
-	if err == nil {
-		return nil
-	}
-	text := err.Error()
-	for _, secret := range secrets {
-		if secret == "" {
-			continue
-		}
-		quoted := strconv.Quote(secret)
-		for _, s := range []string{secret, quoted[1 : len(quoted)-1]} {
-			text = strings.ReplaceAll(text, s, "***")
-			// Long texts of a server are cut, maybe in the middle of the secret.
-			for n := min(len(s)-1, len(text)); n > 0; n-- {
-				text = strings.ReplaceAll(text, s[:n]+"…", "***…")
-				text = strings.ReplaceAll(text, s[:n]+`"…`, `***"…`)
-			}
-		}
 	}
 	return rewordedError{text, err}
 }
@@ -138,12 +113,3 @@ type rewordedError struct {
 
 func (e rewordedError) Error() string { return e.text }
 func (e rewordedError) Unwrap() error { return e.error }
-
-// stepError names the step that failed. If ctx ended, that is the reason, and the
-// error of the socket ("i/o timeout") adds nothing.
-func stepError(ctx context.Context, step string, err error) error {
-	if ctx.Err() != nil {
-		err = ctx.Err()
-	}
-	return fmt.Errorf("%s: %w", step, err)
-}

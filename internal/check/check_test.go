@@ -60,10 +60,10 @@ func succeeds(t testing.TB, p Probe) {
 	}
 }
 
-// fails expects an error that contains all the parts.
+// fails expects an error that contains all the parts, as `mrkmctl check` shows it.
 func fails(t testing.TB, p Probe, parts ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(WithAnswers(t.Context()), patience)
 	defer cancel()
 	err := runProbe(ctx, t, p)
 	if err == nil {

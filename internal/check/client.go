@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
 	"strings"
@@ -35,7 +34,7 @@ func clientAt(ctx context.Context, conn net.Conn) (c Client, ok bool) {
 func sendHeader(ctx context.Context, conn net.Conn) error {
 	if c, ok := clientAt(ctx, conn); ok && c.Header != nil {
 		if _, err := conn.Write(c.Header(conn)); err != nil {
-			return fmt.Errorf("sending the PROXY header: %w", err)
+			return failf("sending the PROXY header: %s", err)
 		}
 	}
 	return nil

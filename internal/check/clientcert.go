@@ -71,11 +71,11 @@ func (c *clientCertificate) get(ctx context.Context) (*tls.Certificate, error) {
 	case <-impatient:
 		c.noteSlow(done)
 	case <-ctx.Done():
-		return nil, fmt.Errorf("reading the client certificate %s: %w", c.files.Cert, ctx.Err())
+		return nil, failf("reading the client certificate %s: %s", own(c.files.Cert), ctx.Err())
 	}
 	pair, fault := c.last()
 	if pair == nil {
-		return nil, cannotTell(fault)
+		return nil, cannotTell(ownError(fault))
 	}
 	return pair, nil
 }
@@ -134,7 +134,7 @@ func (c *clientCertificate) explain(err error, shown *tls.Certificate) error {
 	if _, fault := c.last(); fault != nil {
 		note += "; that is the earlier pair, because of an error in the new " + fault.Error()
 	}
-	return fmt.Errorf("%w (%s)", err, note)
+	return failf("%s (%s)", err, own(note))
 }
 
 // withClientCertificate runs a request that shows the certificate if the server asks for one. The files are read only then, so

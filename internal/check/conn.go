@@ -2,14 +2,10 @@ package check
 
 import (
 	"context"
-	"crypto/tls"
-	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
 	"time"
-
-	"murakumo/internal/check/expr"
 )
 
 func hostPort(host string, port int) string {
@@ -26,7 +22,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	d := net.Dialer{KeepAlive: -1, Resolver: resolver}
 	conn, err := d.DialContext(ctx, network, instead(ctx, address))
 	if err != nil {
-		return nil, err
+		return nil, ownError(err)
 	}
 	if err := sendHeader(ctx, conn); err != nil {
 		conn.Close()
@@ -95,7 +91,7 @@ func (c *limitedConn) Read(p []byte) (int, error) {
 		return 0, c.err
 	}
 	if c.left <= 0 {
-		c.err = fmt.Errorf("the server sent more than %d bytes", maxReceived)
+		c.err = failf("the server sent more than %d bytes", maxReceived)
 		return 0, c.err
 	}
 	n, err := c.Conn.Read(p[:min(len(p), c.left)])
@@ -106,7 +102,7 @@ func (c *limitedConn) Read(p []byte) (int, error) {
 
 // withConn connects, runs f and closes the connection. Reads and writes in f fail
 // when ctx ends. The error of f gets the protocol and the address in front.
-func withConn(ctx context.Context, protocol, network, address string, f func(*limitedConn) error) error {
+func withConn(ctx context.Context, protocol own, network, address string, f func(*limitedConn) error) error {
 	conn, err := dial(ctx, network, address)
 	if err != nil {
 		return err // has the address
@@ -114,29 +110,9 @@ func withConn(ctx context.Context, protocol, network, address string, f func(*li
 	defer conn.Close()
 	defer interrupt(ctx, conn)()
 	if err := f(&limitedConn{Conn: conn, left: maxReceived}); err != nil {
-		return fmt.Errorf("%s at %s: %w", protocol, address, err)
+		return failf("%s at %s: %s", protocol, own(address), err)
 	}
 	return nil
-}
-
-// startTLS makes a TLS handshake on a connection. The caller closes only conn:
-// closing a TLS connection can wait for the server.
-func startTLS(ctx context.Context, conn *limitedConn, cfg *tls.Config) (*limitedConn, error) {
-	secure := tls.Client(conn, cfg)
-	if err := secure.Handshake(); err != nil {
-		return nil, stepError(ctx, "TLS handshake", err)
-	}
-	return &limitedConn{Conn: secure, left: maxReceived}, nil
-}
-
-// startOptionalTLS makes a TLS handshake if the argument `tls` is true. It accepts
-// any certificate: internal servers mostly have a self-signed one, and tls_check
-// exists to verify them.
-func startOptionalTLS(ctx context.Context, conn *limitedConn, c expr.Call) (*limitedConn, error) {
-	if !c.Bool("tls") {
-		return conn, nil
-	}
-	return startTLS(ctx, conn, &tls.Config{ServerName: c.Text("host"), InsecureSkipVerify: true})
 }
 
 // isLoopback reports whether the server is on this host.

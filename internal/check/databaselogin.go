@@ -1,6 +1,10 @@
 package check
 
-import "murakumo/internal/check/expr"
+import (
+	"fmt"
+
+	"murakumo/internal/check/expr"
+)
 
 // databaseLogin is how a check logs in to PostgreSQL, MariaDB or MySQL, beside its user and password.
 type databaseLogin struct {
@@ -11,4 +15,9 @@ type databaseLogin struct {
 // clientLogin returns that of postgres_check and mysql_check, which can log in as the application does.
 func clientLogin(c expr.Call) databaseLogin {
 	return databaseLogin{db: c.Text("db"), plain: c.Bool("plain")}
+}
+
+// driverPanic returns the failure for the value with which the driver of a database has panicked.
+func driverPanic(value any) error {
+	return failure{text: textf("the driver failed on a response").with(fmt.Sprint(value))}
 }

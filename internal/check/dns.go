@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,10 +20,11 @@ func init() { newProbe["dns_check"] = dnsCheck }
 // with other servers, and hide the response of this one.
 func dnsCheck(c expr.Call) Probe {
 	server, name := hostPort(c.Text("server"), c.Int("port")), dns.Fqdn(c.Text("name"))
+	what := own("dns " + server + ": " + name)
 	if kind := c.Text("type"); kind != "" { // any response without an error is enough
 		return func(ctx context.Context) error {
 			if _, err := queryDNS(ctx, server, new(dns.Msg).SetQuestion(name, dns.StringToType[kind])); err != nil {
-				return fmt.Errorf("dns %s: %s %s: %w", server, name, kind, err)
+				return failf("%s %s: %s", what, own(kind), err)
 			}
 			return nil
 		}
@@ -33,13 +33,13 @@ func dnsCheck(c expr.Call) Probe {
 		for _, t := range []uint16{dns.TypeA, dns.TypeAAAA} {
 			response, err := queryDNS(ctx, server, new(dns.Msg).SetQuestion(name, t))
 			if err != nil {
-				return fmt.Errorf("dns %s: %s %s: %w", server, name, dns.TypeToString[t], err)
+				return failf("%s %s: %s", what, own(dns.TypeToString[t]), err)
 			}
 			if slices.ContainsFunc(response.Answer, func(r dns.RR) bool { return r.Header().Rrtype == t }) {
 				return nil
 			}
 		}
-		return fmt.Errorf("dns %s: %s has no address", server, name)
+		return failf("%s has no address", what)
 	}
 }
 
@@ -51,12 +51,12 @@ func queryDNS(ctx context.Context, server string, query *dns.Msg) (*dns.Msg, err
 		case err != nil:
 			return nil, err
 		case response.Rcode != dns.RcodeSuccess:
-			return nil, errors.New(cmp.Or(dns.RcodeToString[response.Rcode], "response code "+strconv.Itoa(response.Rcode)))
+			return nil, failf("%s", own(cmp.Or(dns.RcodeToString[response.Rcode], "response code "+strconv.Itoa(response.Rcode))))
 		case !response.Truncated:
 			return response, nil
 		}
 	}
-	return nil, errors.New("the response is truncated over TCP, too")
+	return nil, failf("the response is truncated over TCP, too")
 }
 
 func exchangeDNS(ctx context.Context, network, server string, query *dns.Msg) (*dns.Msg, error) {
@@ -68,11 +68,11 @@ func exchangeDNS(ctx context.Context, network, server string, query *dns.Msg) (*
 	defer interrupt(ctx, raw)()
 	conn := dns.Conn{Conn: raw, UDPSize: dns.MaxMsgSize}
 	if err := conn.WriteMsg(query); err != nil {
-		return nil, stepError(ctx, "sending the query over "+network, err)
+		return nil, stepError(ctx, "sending the query over "+own(network), err)
 	}
 	packet, err := conn.ReadMsgHeader(nil)
 	if err != nil && !errors.Is(err, dns.ErrShortRead) {
-		return nil, stepError(ctx, "waiting for a response over "+network, err)
+		return nil, stepError(ctx, "waiting for a response over "+own(network), err)
 	}
 	response := new(dns.Msg)
 	err = cmp.Or(err, response.Unpack(packet))
@@ -81,12 +81,12 @@ func exchangeDNS(ctx context.Context, network, server string, query *dns.Msg) (*
 	}
 	switch {
 	case !response.Response || response.Id != query.Id:
-		return nil, fmt.Errorf("this is not a response to the query: %s", excerpt(packet))
+		return nil, failf("this is not a response to the query").quoting(packet)
 	case err != nil:
-		return nil, fmt.Errorf("malformed response: %w", err)
+		return nil, failure{text: textf("malformed response").with(err.Error())}
 	case len(response.Question) == 0 && response.Rcode != dns.RcodeSuccess: // a server can refuse a query without reading it, as unbound does
 	case len(response.Question) != 1 || !isSame(response.Question[0]):
-		return nil, errors.New("this is the response to another query")
+		return nil, failf("this is the response to another query")
 	}
 	return response, nil
 }

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -28,9 +26,9 @@ func init() { newProbe["grpc_check"] = grpcCheck }
 // https://github.com/grpc/grpc/blob/master/doc/health-checking.md
 func grpcCheck(c expr.Call) Probe {
 	address, service := hostPort(c.Text("host"), c.Int("port")), c.Text("service")
-	what := "gRPC health of the server"
+	what := own("gRPC health of the server")
 	if service != "" {
-		what = "gRPC health of service " + strconv.Quote(service)
+		what = "gRPC health of service " + own(strconv.Quote(service))
 	}
 	return func(ctx context.Context) error {
 		return withConn(ctx, what, "tcp", address, func(conn *limitedConn) error {
@@ -40,7 +38,7 @@ func grpcCheck(c expr.Call) Probe {
 			}
 			status, err := parseHealth(message)
 			if err == nil && status != serving {
-				err = fmt.Errorf("%s, expected SERVING", nameOf(healthStatuses, status))
+				err = failf("%s, expected SERVING", nameOf(healthStatuses, status))
 			}
 			return err
 		})
@@ -50,20 +48,20 @@ func grpcCheck(c expr.Call) Probe {
 // serving is the index of the only healthy status.
 const serving = 1
 
-var healthStatuses = []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"}
+var healthStatuses = []own{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"}
 
 // grpcCodes are the names of the values of grpc-status.
-var grpcCodes = []string{
+var grpcCodes = []own{
 	"OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND", "ALREADY_EXISTS", "PERMISSION_DENIED",
 	"RESOURCE_EXHAUSTED", "FAILED_PRECONDITION", "ABORTED", "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE",
 	"DATA_LOSS", "UNAUTHENTICATED",
 }
 
-func nameOf(names []string, n uint64) string {
+func nameOf(names []own, n uint64) own {
 	if n < uint64(len(names)) {
 		return names[n]
 	}
-	return strconv.FormatUint(n, 10)
+	return own(strconv.FormatUint(n, 10))
 }
 
 // callHealth calls grpc.health.v1.Health/Check on a new connection and returns
@@ -103,17 +101,17 @@ func callHealth(ctx context.Context, conn net.Conn, address, service string) ([]
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("HTTP status %d, expected 200", resp.StatusCode)
+		return nil, failf("HTTP status %d, expected 200", resp.StatusCode)
 	}
 	if kind := resp.Header.Get("Content-Type"); !strings.HasPrefix(kind, "application/grpc") {
-		return nil, fmt.Errorf("content-type %s, expected application/grpc", excerpt([]byte(kind)))
+		return nil, failf("the content-type is not application/grpc").quoting([]byte(kind))
 	}
 	message, err := io.ReadAll(io.LimitReader(resp.Body, maxGRPCMessage+1))
 	if err != nil {
 		return nil, stepError(ctx, "reading the response", err)
 	}
 	if len(message) > maxGRPCMessage {
-		return nil, fmt.Errorf("the response has more than %d bytes", maxGRPCMessage)
+		return nil, failf("the response has more than %d bytes", maxGRPCMessage)
 	}
 	end := resp.Trailer
 	if resp.Header.Get("Grpc-Status") != "" {
@@ -126,7 +124,7 @@ func callHealth(ctx context.Context, conn net.Conn, address, service string) ([]
 func grpcError(end http.Header) error {
 	code, err := strconv.ParseUint(end.Get("Grpc-Status"), 10, 32)
 	if err != nil {
-		return errors.New("the response has no grpc-status")
+		return failf("the response has no grpc-status")
 	}
 	if code == 0 {
 		return nil
@@ -135,12 +133,12 @@ func grpcError(end http.Header) error {
 	if err != nil {
 		message = end.Get("Grpc-Message")
 	}
-	return fmt.Errorf("%s: %s", nameOf(grpcCodes, code), excerpt([]byte(message)))
+	return failf("%s", nameOf(grpcCodes, code)).quoting([]byte(message))
 }
 
 // parseHealth returns the status in a HealthCheckResponse with its prefix.
 func parseHealth(message []byte) (status uint64, err error) {
-	malformed := fmt.Errorf("malformed response %s", excerpt(message))
+	malformed := failf("malformed response").quoting(message)
 	if len(message) < 5 || message[0] != 0 || int64(binary.BigEndian.Uint32(message[1:5])) != int64(len(message)-5) {
 		return 0, malformed
 	}

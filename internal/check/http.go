@@ -91,9 +91,9 @@ func httpMatch(c expr.Call) Probe {
 		case regex.Match(body):
 			return nil
 		case len(body) == maxBody:
-			return fmt.Errorf("%s: no match in the first %d bytes of the body, which begins with %s", r, maxBody, excerpt(body))
+			return failf("%s: no match in the first %d bytes of the body", r.name(), maxBody).quoting(body)
 		}
-		return fmt.Errorf("%s: no match in the body of %d bytes: %s", r, len(body), excerpt(body))
+		return failf("%s: no match in the body of %d bytes", r.name(), len(body)).quoting(body)
 	}
 }
 
@@ -136,7 +136,14 @@ func newHTTPRequest(scheme string, c expr.Call) (*httpRequest, error) {
 	return r, nil
 }
 
-func (r *httpRequest) String() string { return r.method + " " + r.url.String() }
+// name returns the method and the URL without its query, which can be a secret.
+func (r *httpRequest) name() own {
+	location, query, _ := strings.Cut(r.url.String(), "?")
+	if query != "" {
+		location += "?***"
+	}
+	return own(r.method + " " + location)
+}
 
 // checkStatus sends the request and compares the status of the response.
 func (r *httpRequest) checkStatus(ctx context.Context, want []expr.Range) error {
@@ -153,7 +160,7 @@ func (r *httpRequest) checkStatus(ctx context.Context, want []expr.Range) error 
 func (r *httpRequest) unexpectedStatus(status int, want []expr.Range) error {
 	got := strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
 	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(want), "[]"), " ", ", ")
-	return fmt.Errorf("%s: status %s, expected %s", r, got, list)
+	return failf("%s: status %s, expected %s", r.name(), own(got), own(list))
 }
 
 // do sends the request and returns the status and at most maxBody bytes of the body. It
@@ -162,7 +169,7 @@ func (r *httpRequest) unexpectedStatus(status int, want []expr.Range) error {
 func (r *httpRequest) do(ctx context.Context) (status int, body []byte, err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("%s: %w", r, err)
+			err = failf("%s: %s", r.name(), err)
 		}
 	}()
 	req, err := http.NewRequestWithContext(ctx, r.method, r.url.String(), nil)
@@ -199,21 +206,12 @@ func (r *httpRequest) withoutAddress(err error) error {
 	if !errors.As(err, &failed) || failed.Addr == nil || failed.Addr.String() != r.address {
 		return err
 	}
-	var call *os.SyscallError
-	if errors.As(failed.Err, &call) {
-		return shortened{err, call.Err.Error()}
+	reason := failed.Err
+	if call, ok := errors.AsType[*os.SyscallError](reason); ok {
+		reason = call.Err
 	}
-	return shortened{err, failed.Err.Error()}
+	return marked(ownError(reason), err)
 }
-
-// shortened is an error in fewer words.
-type shortened struct {
-	whole error
-	text  string
-}
-
-func (e shortened) Error() string { return e.text }
-func (e shortened) Unwrap() error { return e.whole }
 
 func readHTTPResponse(ctx context.Context, conn net.Conn, req *http.Request) (status int, body []byte, err error) {
 	limit := &io.LimitedReader{R: conn, N: maxHead}
@@ -223,7 +221,7 @@ func readHTTPResponse(ctx context.Context, conn net.Conn, req *http.Request) (st
 		resp, err := http.ReadResponse(bufio.NewReader(io.MultiReader(head, r)), req) // reads no more than the head
 		if err != nil {
 			if limit.N <= 0 {
-				err = fmt.Errorf("more than %d bytes before the body", maxHead)
+				err = failf("more than %d bytes before the body", maxHead)
 			}
 			return 0, nil, stepError(ctx, "reading the response", err)
 		}

@@ -195,7 +195,7 @@ func TestHTTPMatch(t *testing.T) {
 	needs.NoLeaks(t)
 	at := ", " + itoa(port)
 	succeeds(t, compile(t, "http_match '/within', 'alive$'"+at))
-	fails(t, compile(t, "http_match '/beyond', 'alive'"+at), "no match in the first 65536 bytes of the body, which begins with \"xxx")
+	fails(t, compile(t, "http_match '/beyond', 'alive'"+at), "no match in the first 65536 bytes of the body: \"xxx")
 	fails(t, compile(t, "http_match '/none', 'alive'"+at), `no match in the body of 0 bytes: ""`)
 	fails(t, compile(t, "http_match '/binary', 'alive'"+at), `no match in the body of 8 bytes: "\x00\xffal\nive"`)
 	succeeds(t, compile(t, "not http_match '/none', 'alive'"+at))

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 
 	"murakumo/internal/check/expr"
@@ -31,9 +30,9 @@ func memcachedCheck(c expr.Call) Probe {
 			case string(line) == "CLIENT_ERROR unauthenticated\r\n":
 				return nil // it requires a login (-Y), so it works
 			case err == bufio.ErrBufferFull || err == nil && !bytes.HasPrefix(line, []byte("VERSION ")):
-				return fmt.Errorf("expected its version, received %s", excerpt(line))
+				return failf("the response is not its version").quoting(line)
 			case err == io.EOF && len(line) > 0:
-				return fmt.Errorf("expected its version, received %s before the connection was closed", excerpt(line))
+				return failf("the connection was closed within the response").quoting(line)
 			case err != nil:
 				return stepError(ctx, "reading the version", err)
 			}

@@ -54,13 +54,13 @@ func TestMemcachedResponses(t *testing.T) {
 		want string
 	}{
 		"healthy":      {"VERSION 1.6.18\r\n", true, ""},
-		"error":        {"ERROR\r\n", true, `received "ERROR\r\n"`},
+		"error":        {"ERROR\r\n", true, `not its version: "ERROR\r\n"`},
 		"closed":       {"", false, "reading the version: EOF"},
-		"part":         {"VERSION", false, `received "VERSION" before the connection was closed`},
-		"http":         {"HTTP/1.1 400 Bad Request\r\nServer: x\r\n\r\n", true, `received "HTTP/1.1 400 Bad Request\r\n"`},
-		"control":      {"\x1b[2J\xff\n", true, `received "\x1b[2J\xff\n"`},
-		"without end":  {strings.Repeat("x", 10_000), true, `received "xxxxx`},
-		"long version": {"VERSION " + strings.Repeat("1", 10_000), true, `received "VERSION 1111`},
+		"part":         {"VERSION", false, `the connection was closed within the response: "VERSION"`},
+		"http":         {"HTTP/1.1 400 Bad Request\r\nServer: x\r\n\r\n", true, `not its version: "HTTP/1.1 400 Bad Request\r\n"`},
+		"control":      {"\x1b[2J\xff\n", true, `not its version: "\x1b[2J\xff\n"`},
+		"without end":  {strings.Repeat("x", 10_000), true, `not its version: "xxxxx`},
+		"long version": {"VERSION " + strings.Repeat("1", 10_000), true, `not its version: "VERSION 1111`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			port := serve(t, func(conn net.Conn) {

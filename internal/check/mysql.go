@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"database/sql/driver"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 
@@ -30,7 +29,7 @@ func mysqlCheck(c expr.Call) Probe {
 		}
 		pinger, ok := conn.(driver.Pinger)
 		if !ok {
-			return errors.New("the driver cannot ping")
+			return failf("the driver cannot ping")
 		}
 		return pinger.Ping(ctx)
 	})
@@ -90,12 +89,11 @@ func mysqlProbe(c expr.Call, login databaseLogin, f func(context.Context, driver
 		case validator.err != nil:
 			err = validator.err // the driver replaces it by "invalid connection"
 		default:
-			refused, _ := errors.AsType[*mysql.MySQLError](err)
-			if err = errors.New(shorten(err.Error())); refused != nil && slices.Contains(mysqlFull, refused.Number) {
+			if refused, ok := errors.AsType[*mysql.MySQLError](err); ok && slices.Contains(mysqlFull, refused.Number) {
 				err = serverFull(err)
 			}
 		}
-		return validator.tlsErr, fmt.Errorf("mysql at %s: %w", address, err)
+		return validator.tlsErr, failf("mysql at %s: %s", own(address), err)
 	}
 	return func(ctx context.Context) error {
 		if network == "unix" || login.plain {
@@ -109,7 +107,7 @@ func mysqlProbe(c expr.Call, login databaseLogin, f func(context.Context, driver
 			return err
 		}
 		if _, err = try(ctx, nil); err != nil {
-			return fmt.Errorf("%w (without TLS, which failed: %s)", err, shorten(tlsErr.Error()))
+			return failf("%s (without TLS, which failed: %s)", err, textOf(tlsErr))
 		}
 		return nil
 	}
@@ -121,7 +119,7 @@ func mysqlLogin(ctx context.Context, cfg *mysql.Config, f func(context.Context, 
 	// must end the check and not the daemon.
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("the driver failed on a response: %v", r)
+			err = driverPanic(r)
 		}
 	}()
 	connector, err := mysql.NewConnector(cfg)

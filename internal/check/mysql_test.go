@@ -171,9 +171,9 @@ func mysqlRoles(t *testing.T, master, replica *mariadb) {
 	master.exec(t, "CREATE TABLE shop.keys (n INT PRIMARY KEY, word TEXT)")
 	replica.exec(t, "DO MASTER_GTID_WAIT('"+master.position(t)+"', 60)", "INSERT INTO shop.keys VALUES (1, '')")
 	master.exec(t, "INSERT INTO shop.keys VALUES (1, 'hunter2')")
-	waitFor(t, replica.check(t, asReplica), "but replication has stopped: changes are not applied: Error 'Duplicate entry '1' for key 'PRIMARY'' on query. Default database: ''.")
-	if err := replica.check(t, asReplica)(t.Context()); err == nil || strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("the error contains the statement: %v", err)
+	waitFor(t, replica.check(t, asReplica), "but replication has stopped: changes are not applied: error 1062: duplicate key: Error 'Duplicate entry '1' for key 'PRIMARY'' on query. Default database: ''.")
+	if err := replica.check(t, asReplica)(t.Context()); err == nil || !strings.HasSuffix(err.Error(), "error 1062: duplicate key") {
+		t.Errorf("the error has more than the number: %v", err)
 	}
 	replica.exec(t, "DELETE FROM shop.keys", "START SLAVE")
 	waitFor(t, replica.check(t, late), "")
@@ -202,7 +202,7 @@ func mysqlRoles(t *testing.T, master, replica *mariadb) {
 	}
 	succeeds(t, asClient)
 	replica.exec(t, "DELETE FROM mysql.global_priv WHERE Host = '127.0.0.1'", "FLUSH PRIVILEGES")
-	fails(t, asClient, "refuses clients: error 1130: Host '127.0.0.1' is not allowed")
+	fails(t, asClient, "refuses clients: Error 1130: Host '127.0.0.1' is not allowed")
 	succeeds(t, connects)
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"fmt"
 	"io"
 	"net"
 )
@@ -50,7 +49,7 @@ func (v *packetValidator) Write(p []byte) (int, error) {
 	if v.secure == nil {
 		p[5] |= clientSSL
 		if v.tlsErr = v.startTLS(p); v.tlsErr != nil {
-			v.err = fmt.Errorf("TLS handshake: %w", v.tlsErr)
+			v.err = failf("TLS handshake: %s", v.tlsErr)
 			return 0, v.err
 		}
 	}
@@ -98,7 +97,7 @@ func (v *packetValidator) Read(p []byte) (int, error) {
 }
 
 func (v *packetValidator) readPacket() ([]byte, error) {
-	what := "the response"
+	what := own("the response")
 	if !v.greeted {
 		what = "the greeting"
 	}
@@ -109,17 +108,17 @@ func (v *packetValidator) readPacket() ([]byte, error) {
 	// The header has three bytes for the length and one for the number.
 	packet := make([]byte, 4)
 	if _, err := io.ReadFull(conn, packet); err != nil {
-		return nil, fmt.Errorf("reading %s: %w", what, err)
+		return nil, failf("reading %s: %s", what, err)
 	}
 	size := int(packet[0]) | int(packet[1])<<8 | int(packet[2])<<16
 	if size == 0 || size > maxPacket {
-		return nil, fmt.Errorf("%s is not from a MySQL server", what)
+		return nil, failf("%s is not from a MySQL server", what)
 	}
 	packet = append(packet, make([]byte, size)...)
 	packet[3] -= v.extra
 	payload := packet[4:]
 	if _, err := io.ReadFull(conn, payload); err != nil {
-		return nil, fmt.Errorf("reading %s: %w", what, err)
+		return nil, failf("reading %s: %s", what, err)
 	}
 	var valid bool
 	switch {
@@ -133,7 +132,7 @@ func (v *packetValidator) readPacket() ([]byte, error) {
 		valid = isValidResponse(payload)
 	}
 	if !valid {
-		return nil, fmt.Errorf("%s is not from a MySQL server, or incomplete", what)
+		return nil, failf("%s is not from a MySQL server, or incomplete", what)
 	}
 	v.isFirst = false
 	if !v.greeted {

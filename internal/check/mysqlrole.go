@@ -43,7 +43,7 @@ func mysqlReplication(query func(string) ([]map[string]string, error)) ([]replic
 		return nil, err
 	}
 	if len(rows) != 1 {
-		return nil, fmt.Errorf("a query returned %d rows, expected one", len(rows))
+		return nil, failf("a query returned %d rows, expected one", len(rows))
 	}
 	// A number until MariaDB 11, a word since. In MySQL super_read_only also sets
 	// read_only.
@@ -62,7 +62,7 @@ func mysqlReplication(query func(string) ([]map[string]string, error)) ([]replic
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading the replication status: %w", err)
+		return nil, failf("reading the replication status: %s", err)
 	}
 	if len(sources) == 0 && !isMariaDB {
 		return mysqlGroup(query, writable)
@@ -91,26 +91,26 @@ const groupLag = "SELECT TIMESTAMPDIFF(SECOND, MIN(APPLYING_TRANSACTION_ORIGINAL
 func mysqlGroup(query func(string) ([]map[string]string, error), writable bool) ([]replication, error) {
 	name, err := query("SHOW GLOBAL VARIABLES LIKE 'group_replication_group_name'") // no row without the plugin
 	if err != nil {
-		return nil, fmt.Errorf("reading the name of the group: %w", err)
+		return nil, failf("reading the name of the group: %s", err)
 	}
 	if len(name) == 0 || name[0]["Value"] == "" {
 		return []replication{{writable: writable}}, nil
 	}
 	rows, err := query("SELECT * FROM performance_schema.replication_group_members WHERE MEMBER_ID = @@server_uuid")
 	if err != nil {
-		return nil, fmt.Errorf("reading the state in the group: %w", err)
+		return nil, failf("reading the state in the group: %s", err)
 	}
 	state := "OFFLINE"
 	if len(rows) > 0 {
 		state = rows[0]["MEMBER_STATE"]
 	}
-	s := replication{isReplica: true, source: "its group"}
+	s := replication{isReplica: true, source: textf("its group")}
 	switch {
 	case state == "OFFLINE":
 		// It may accept writes, which the group never gets.
-		return []replication{{stopped: "it has not joined its group"}}, nil
+		return []replication{{stopped: textf("it has not joined its group")}}, nil
 	case state != "ONLINE":
-		s.stopped = "its state in the group is " + shorten(state)
+		s.stopped = textf("its state in the group is %s", oneOf(state, []own{"RECOVERING", "ERROR", "UNREACHABLE"}, "not ONLINE"))
 	case rows[0]["MEMBER_ROLE"] == "PRIMARY", rows[0]["MEMBER_ROLE"] == "" && writable: // MySQL 5.7 shows no role
 		return []replication{{writable: writable}}, nil
 	default:
@@ -119,18 +119,18 @@ func mysqlGroup(query func(string) ([]map[string]string, error), writable bool) 
 	return []replication{s}, nil
 }
 
-func mysqlGroupLag(query func(string) ([]map[string]string, error)) (seconds float64, unknown string) {
+func mysqlGroupLag(query func(string) ([]map[string]string, error)) (seconds float64, unknown text) {
 	rows, err := query(groupLag)
 	if err != nil {
-		return 0, shorten(err.Error())
+		return 0, textOf(err)
 	}
 	if len(rows) == 0 || rows[0]["seconds"] == "" { // it applies nothing
-		return 0, ""
+		return 0, text{}
 	}
 	if seconds, err = strconv.ParseFloat(rows[0]["seconds"], 64); err != nil {
-		return 0, "the server returned " + excerpt([]byte(rows[0]["seconds"]))
+		return 0, textf("the server returned no number").with(rows[0]["seconds"])
 	}
-	return seconds, ""
+	return seconds, text{}
 }
 
 // parseMySQLSource reads a row of the replication status.
@@ -142,33 +142,33 @@ func parseMySQLSource(row map[string]string) (replication, error) {
 		}
 		return row[older]
 	}
-	// The error of a failed statement contains its data, which must not be logged.
-	reason := func(column string) string {
-		text, _, _ := strings.Cut(row[column], " Query: ")
-		if text == "" {
-			return ""
+	// because adds the last error of a thread, which is SQL or IO.
+	because := func(what own, thread string) text {
+		t := textf("%s", what)
+		if number, _ := strconv.ParseUint(row["Last_"+thread+"_Errno"], 10, 16); number != 0 {
+			t = withMeaning(textf("%s: error %d", t, number), mysqlErrors[uint16(number)])
 		}
-		return ": " + shorten(text)
+		return t.with(row["Last_"+thread+"_Error"])
 	}
 	receives, applies := get("Replica_IO_Running", "Slave_IO_Running"), get("Replica_SQL_Running", "Slave_SQL_Running")
-	s := replication{isReplica: true, source: joinAddress(get("Source_Host", "Master_Host"), get("Source_Port", "Master_Port"))}
+	s := replication{isReplica: true, source: otherHost(get("Source_Host", "Master_Host"), get("Source_Port", "Master_Port"))}
 	switch {
 	case receives == "" || applies == "":
-		return replication{}, errors.New("the replication status does not show which threads run")
+		return replication{}, failf("the replication status does not show which threads run")
 	case applies != "Yes":
-		s.stopped = "changes are not applied" + reason("Last_SQL_Error")
+		s.stopped = because("changes are not applied", "SQL")
 	case receives == "No": // else Yes, Connecting or similar
-		s.stopped = "changes are not received" + reason("Last_IO_Error")
+		s.stopped = because("changes are not received", "IO")
 	}
 	// NULL without a connection to the source.
 	seconds := get("Seconds_Behind_Source", "Seconds_Behind_Master")
 	if seconds == "" {
-		s.lagUnknown = "it is not connected" + reason("Last_IO_Error")
+		s.lagUnknown = because("it is not connected", "IO")
 		return s, nil
 	}
 	lag, err := strconv.ParseFloat(seconds, 64)
 	if err != nil {
-		return replication{}, fmt.Errorf("the replication status has a lag of %s, expected seconds", excerpt([]byte(seconds)))
+		return replication{}, failf("the replication status has a lag that is no number").quoting([]byte(seconds))
 	}
 	s.lag = lag
 	return s, nil
@@ -178,7 +178,7 @@ func parseMySQLSource(row map[string]string) (replication, error) {
 func mysqlRows(ctx context.Context, conn driver.Conn, query string) ([]map[string]string, error) {
 	q, ok := conn.(driver.QueryerContext)
 	if !ok {
-		return nil, errors.New("the driver cannot run queries")
+		return nil, failf("the driver cannot run queries")
 	}
 	rows, err := q.QueryContext(ctx, query, nil)
 	if err != nil {

@@ -30,7 +30,7 @@ func TestMySQLReplication(t *testing.T) {
 		}
 		return row
 	}
-	const of = "10.0.0.1:3306"
+	of := textf("10.0.0.1:3306")
 	const groupName = "SHOW GLOBAL VARIABLES LIKE 'group_replication_group_name'"
 	const groupMember = "SELECT * FROM performance_schema.replication_group_members WHERE MEMBER_ID = @@server_uuid"
 	none := []map[string]string(nil)
@@ -50,10 +50,10 @@ func TestMySQLReplication(t *testing.T) {
 		"MySQL 8.0, a master": {map[string]any{first: server("0", "8.0.40"), "SHOW REPLICA STATUS": none, groupName: none},
 			[]replication{{writable: true}}, ""},
 		"the primary of a group": {group("0", "ONLINE", "PRIMARY"), []replication{{writable: true}}, ""},
-		"a secondary":            {group("1", "ONLINE", "SECONDARY"), []replication{{isReplica: true, source: "its group", lag: 7}}, ""},
+		"a secondary":            {group("1", "ONLINE", "SECONDARY"), []replication{{isReplica: true, source: textf("its group"), lag: 7}}, ""},
 		"a secondary that gets all data": {group("1", "RECOVERING", "SECONDARY"),
-			[]replication{{isReplica: true, source: "its group", stopped: "its state in the group is RECOVERING"}}, ""},
-		"outside of its group": {group("0", "OFFLINE", ""), []replication{{stopped: "it has not joined its group"}}, ""},
+			[]replication{{isReplica: true, source: textf("its group"), stopped: textf("its state in the group is RECOVERING")}}, ""},
+		"outside of its group": {group("0", "OFFLINE", ""), []replication{{stopped: textf("it has not joined its group")}}, ""},
 		"may not read the group": {map[string]any{first: server("1", "8.4.3"), "SHOW REPLICA STATUS": none, groupName: []map[string]string{{"Value": "x"}},
 			groupMember: &mysql.MySQLError{Number: 1142, Message: "SELECT command denied"}}, nil, "reading the state in the group: Error 1142: SELECT command denied"},
 		"MySQL 5.7": {map[string]any{first: server("0", "5.7.44-log"), "SHOW REPLICA STATUS": unknown, "SHOW SLAVE STATUS": []map[string]string{older}},
@@ -66,16 +66,16 @@ func TestMySQLReplication(t *testing.T) {
 			[]replication{{writable: true}}, ""},
 		"two sources": {map[string]any{first: server("1", "10.6-MariaDB"), "SHOW ALL SLAVES STATUS": []map[string]string{
 			older, with(older, "Master_Host", "::1", "Slave_IO_Running", "Connecting", "Seconds_Behind_Master", "", "Last_IO_Error", "error connecting\nto")}},
-			[]replication{{isReplica: true, source: of, lag: 7}, {isReplica: true, source: "[::1]:3306", lagUnknown: "it is not connected: error connecting to"}}, ""},
+			[]replication{{isReplica: true, source: of, lag: 7}, {isReplica: true, source: textf("[::1]:3306"), lagUnknown: textf("it is not connected").with("error connecting to")}}, ""},
 		"not applied": {map[string]any{first: server("1", "8.4.3"), "SHOW REPLICA STATUS": []map[string]string{with(newer, "Replica_SQL_Running", "No",
-			"Seconds_Behind_Source", "", "Last_SQL_Error", "Error 'Duplicate' on query. Default database: 'x'. Query: 'secret'")}},
-			[]replication{{isReplica: true, source: of, stopped: "changes are not applied: Error 'Duplicate' on query. Default database: 'x'.", lagUnknown: "it is not connected"}}, ""},
+			"Seconds_Behind_Source", "", "Last_SQL_Errno", "1062", "Last_SQL_Error", "Duplicate entry 'secret'")}},
+			[]replication{{isReplica: true, source: of, stopped: textf("changes are not applied: error 1062: duplicate key").with("Duplicate entry 'secret'"), lagUnknown: textf("it is not connected")}}, ""},
 		"not received": {map[string]any{first: server("1", "8.4.3"), "SHOW REPLICA STATUS": []map[string]string{with(newer, "Replica_IO_Running", "No")}},
-			[]replication{{isReplica: true, source: of, stopped: "changes are not received", lag: 7}}, ""},
+			[]replication{{isReplica: true, source: of, stopped: textf("changes are not received"), lag: 7}}, ""},
 		"no rows":       {map[string]any{first: []map[string]string(nil)}, nil, "returned 0 rows, expected one"},
 		"no privilege":  {map[string]any{first: server("0", "8.4.3"), "SHOW REPLICA STATUS": &mysql.MySQLError{Number: 1227, Message: "Access denied"}}, nil, "reading the replication status: Error 1227: Access denied"},
 		"other columns": {map[string]any{first: server("0", "8.4.3"), "SHOW REPLICA STATUS": []map[string]string{{"a": "b"}}}, nil, "does not show which threads run"},
-		"other lag":     {map[string]any{first: server("0", "8.4.3"), "SHOW REPLICA STATUS": []map[string]string{with(newer, "Seconds_Behind_Source", "x\x1b")}}, nil, `has a lag of "x\x1b", expected seconds`},
+		"other lag":     {map[string]any{first: server("0", "8.4.3"), "SHOW REPLICA STATUS": []map[string]string{with(newer, "Seconds_Behind_Source", "x\x1b")}}, nil, `has a lag that is no number: "x\x1b"`},
 	} {
 		got, err := mysqlReplication(func(query string) ([]map[string]string, error) {
 			switch a := c.responses[query].(type) {
@@ -89,7 +89,7 @@ func TestMySQLReplication(t *testing.T) {
 		if c.err == "" && (err != nil || !slices.Equal(got, c.want)) {
 			t.Errorf("%s: %+v, %v, want %+v", name, got, err, c.want)
 		}
-		if c.err != "" && (err == nil || !strings.Contains(err.Error(), c.err)) {
+		if c.err != "" && (err == nil || !strings.Contains(textOf(err).raw, c.err)) {
 			t.Errorf("%s: %v, want %s", name, err, c.err)
 		}
 	}
@@ -165,7 +165,7 @@ func TestMySQLRoleResponses(t *testing.T) {
 		"group":           {[]string{first, none, group, member, none}, "it is a replica of its group, expected a master"},
 		"replica":         {[]string{first, source}, "it is a replica of 10.0.0.1:3306, expected a master"},
 		"before 8.0.22":   {[]string{first, packet(1, "\xff\x28\x04#42000You have an error in your SQL syntax"), none, none}, ""},
-		"refused":         {[]string{packet(1, "\xff\x15\x04#28000hunter2\x1b is it?")}, "Error 1045 (28000): ***"},
+		"refused":         {[]string{packet(1, "\xff\x15\x04#28000hunter2\x1b is it?")}, "Error 1045 (28000): hunter2  is it?"},
 		"an OK":           {[]string{packet(1, okay)}, notMySQL},
 		"asks for a file": {[]string{packet(1, "\xfb/etc/passwd")}, notMySQL},
 		"many columns":    {[]string{packet(1, "\xfe\xff\xff\xff\xff\xff\xff\xff\x7f")}, notMySQL},

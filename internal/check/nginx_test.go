@@ -98,7 +98,7 @@ func TestNginx(t *testing.T) {
 		"https_get '/sni', [200], 8443, 'HOST', headers=['Host: www.example.com']":                                  "status 421",
 		"https_get '/alive', [200], 8443, 'HOST', name='other.example.com'":                                         "not other.example.com",
 		"tls_check 8443, 'HOST', name='other.example.com'":                                                          "not other.example.com",
-		"http_match '/echo', 'no', 8080, 'HOST', name='www.example.com', headers=['Authorization: Bearer hunter2']": `(health check) ***"`,
+		"http_match '/echo', 'no', 8080, 'HOST', name='www.example.com', headers=['Authorization: Bearer hunter2']": `(health check) Bearer hunter2"`,
 		"http_match '/alive', 'well', 8080, 'HOST'":                                                                 "http_match '/alive', 'well', 8080, 'HOST': GET http://HOST:8080/alive: no match in the body of 15 bytes: \"I am alive: 42\\n\"",
 		"http_match '/down', 'alive', 8080, 'HOST'":                                                                 "GET http://HOST:8080/down: status 503 Service Unavailable, expected 200",
 		"http_match '/moved', 'alive|nginx', 8080, 'HOST'":                                                          "status 301 Moved Permanently, expected 200",

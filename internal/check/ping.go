@@ -28,14 +28,14 @@ func pingCheck(c expr.Call) Probe {
 	return func(ctx context.Context) error {
 		addr, err := lookup(ctx, host)
 		if err != nil {
-			return fmt.Errorf("ping %s: %w", host, err)
+			return ownError(fmt.Errorf("ping %s: %w", host, err))
 		}
 		what := "ping " + host
 		if addr.String() != host {
 			what += " at " + addr.String()
 		}
 		if err := ping(ctx, addr); err != nil {
-			return fmt.Errorf("%s: %w", what, err)
+			return ownError(fmt.Errorf("%s: %w", what, err)) // nothing reads a text from the reply
 		}
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
@@ -91,10 +90,10 @@ func startPostgresTLS(conn *limitedConn) (net.Conn, error) {
 		return conn, nil
 	}
 	// A postmaster that cannot start a process says so at once, as plain text.
-	if text, isError := bytes.CutPrefix(response[:n], []byte("E")); isError && bytes.HasSuffix(text, []byte("\n\x00")) {
-		return nil, fmt.Errorf("the server refuses the connection: %s", excerpt(bytes.TrimRight(text, "\n\x00")))
+	if reason, isError := bytes.CutPrefix(response[:n], []byte("E")); isError && bytes.HasSuffix(reason, []byte("\n\x00")) {
+		return nil, failf("the server refuses the connection").quoting(bytes.TrimRight(reason, "\n\x00"))
 	}
-	return nil, fmt.Errorf("the response is not from a PostgreSQL server: %s", excerpt(response[:n]))
+	return nil, failf("the response is not from a PostgreSQL server").quoting(response[:n])
 }
 
 // postgresLogin logs in on an open connection, runs f and logs out. The caller closes
@@ -103,7 +102,7 @@ func postgresLogin(ctx context.Context, conn net.Conn, user, password, db string
 	f func(context.Context, *pgconn.PgConn) error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("the driver failed on a response: %v", r)
+			err = driverPanic(r)
 		}
 	}()
 	// The driver accepts only a config that ParseConfig made. ParseConfig also reads the
@@ -125,7 +124,7 @@ func postgresLogin(ctx context.Context, conn net.Conn, user, password, db string
 	used := false
 	cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) {
 		if used {
-			return nil, errors.New("a probe uses only one connection")
+			return nil, failf("a probe uses only one connection")
 		}
 		used = true
 		return conn, nil
@@ -134,7 +133,7 @@ func postgresLogin(ctx context.Context, conn net.Conn, user, password, db string
 	ctx = context.WithoutCancel(ctx)
 	pg, err := pgconn.ConnectConfig(ctx, cfg)
 	if err != nil && strings.HasSuffix(err.Error(), "server requested password authentication") { // the driver has no type for it
-		return errors.New("pg_hba.conf asks for the password in clear text, as with ldap, pam or password, and this check does not send that")
+		return failf("pg_hba.conf asks for the password in clear text, as with ldap, pam or password, and this check does not send that")
 	} else if err != nil {
 		return postgresError(err)
 	}
@@ -171,7 +170,7 @@ func postgresRow(ctx context.Context, conn *pgconn.PgConn, query string) ([][]by
 			failed = pgconn.ErrorResponseToPgError(msg)
 		case *pgproto3.ReadyForQuery:
 			if failed == nil && len(rows) != 1 {
-				failed = fmt.Errorf("a query returned %d rows, expected one", len(rows))
+				failed = failf("a query returned %d rows, expected one", len(rows))
 			}
 			if failed != nil {
 				return nil, failed
@@ -190,16 +189,15 @@ func postgresError(err error) error {
 		return e.error
 	}
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		err = errors.New(shorten(e.Error()))
 		switch e.Code {
 		case "53300": // too_many_connections
-			return serverFull(err)
+			return serverFull(e)
 		case "57P03": // cannot_connect_now
-			return notReady(err)
+			return notReady(e)
 		case "3D000": // invalid_catalog_name. Only the detail tells a missing directory from a dropped database
-			return errors.New(shorten(strings.TrimSuffix(e.Error()+": "+e.Detail, ": ")))
+			return failure{text: textOf(e).with(e.Detail)}
 		}
-		return err
+		return e
 	}
-	return errors.New(shorten(pglogin.Cause(err).Error()))
+	return pglogin.Cause(err)
 }

@@ -3,7 +3,6 @@ package check
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net"
 )
@@ -48,15 +47,15 @@ func (v *messageValidator) readMessage() ([]byte, error) {
 	// bytes.
 	message := make([]byte, 5)
 	if _, err := io.ReadFull(v.Conn, message); err != nil {
-		return nil, fmt.Errorf("reading the response: %w", err)
+		return nil, failf("reading the response: %s", err)
 	}
 	size := binary.BigEndian.Uint32(message[1:])
 	if kind := message[0]; (kind < 'A' || kind > 'Z') && (kind < 'a' || kind > 'z') && (kind < '0' || kind > '9') || size < 4 || size > maxMessage {
-		return nil, fmt.Errorf("the response is not from a PostgreSQL server: %s", excerpt(message))
+		return nil, failf("the response is not from a PostgreSQL server").quoting(message)
 	}
 	message = append(message, make([]byte, size-4)...)
 	if _, err := io.ReadFull(v.Conn, message[5:]); err != nil {
-		return nil, fmt.Errorf("reading the response: %w", err)
+		return nil, failf("reading the response: %s", err)
 	}
 	// R with 11 is AuthenticationSASLContinue.
 	if body := message[5:]; message[0] == 'R' && bytes.HasPrefix(body, []byte{0, 0, 0, 11}) {

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -47,7 +46,7 @@ const postgresRoleQuery = `SELECT pg_is_in_recovery(),
 // parsePostgresRole reads the row of postgresRoleQuery.
 func parsePostgresRole(row [][]byte) (replication, error) {
 	if len(row) != 5 {
-		return replication{}, fmt.Errorf("a query returned %d columns, expected 5", len(row))
+		return replication{}, failf("a query returned %d columns, expected 5", len(row))
 	}
 	isTrue := func(i int) bool { return string(row[i]) == "t" }
 	if !isTrue(0) {
@@ -55,17 +54,17 @@ func parsePostgresRole(row [][]byte) (replication, error) {
 	}
 	r := replication{isReplica: true}
 	if isTrue(2) {
-		r.stopped = "replay is paused"
+		r.stopped = textf("replay is paused")
 	}
 	switch {
 	case isTrue(3):
 		// The lag is 0, even if the last transaction was long ago.
 	case row[4] == nil:
-		r.lagUnknown = "it has replayed no transaction since it started"
+		r.lagUnknown = textf("it has replayed no transaction since it started")
 	default:
 		lag, err := strconv.ParseFloat(string(row[4]), 64)
 		if err != nil {
-			return replication{}, fmt.Errorf("a query returned a lag of %s, expected seconds", excerpt(row[4]))
+			return replication{}, failf("a query returned a lag that is no number").quoting(row[4])
 		}
 		r.lag = lag
 	}

@@ -69,20 +69,20 @@ func parseRedisRole(info, keys string) (replication, error) {
 	case "master":
 		return replication{writable: true}, nil
 	case "slave":
-		r := replication{isReplica: true, source: joinAddress(fields["master_host"], fields["master_port"])}
+		r := replication{isReplica: true, source: otherHost(fields["master_host"], fields["master_port"])}
 		if fields["master_sync_in_progress"] == "1" {
 			// The copy replaces the data of the replica, which may have none yet.
-			r.stopped = "the first copy of all data is not complete"
+			r.stopped = textf("the first copy of all data is not complete")
 		} else if fields["master_link_down_since_seconds"] == "-1" && !strings.Contains(keys, ":keys=") {
 			// -1: not connected since the start. With data from its disk the replica can
 			// serve clients. Without data it replies nil to every GET.
-			r.stopped = "it has no data, and its master is unreachable"
+			r.stopped = textf("it has no data, and its master is unreachable")
 		}
 		return r, nil
 	case "":
-		return replication{}, fmt.Errorf("the reply to INFO replication has no role: %s", excerpt([]byte(info)))
+		return replication{}, failf("the reply to INFO replication has no role").quoting([]byte(info))
 	default:
-		return replication{}, fmt.Errorf("its role is %s, expected master or slave", excerpt([]byte(role)))
+		return replication{}, failf("its role is neither master nor slave").quoting([]byte(role))
 	}
 }
 
@@ -110,35 +110,39 @@ func (c *redisClient) logIn(call expr.Call) error {
 }
 
 // expect sends a command and returns an error for any other reply.
-func (c *redisClient) expect(want string, command ...string) error {
-	got, err := c.do(command...)
-	if err == nil && got != want {
-		err = fmt.Errorf("%s: the reply is %s, expected %s", command[0], excerpt([]byte(got)), want)
+func (c *redisClient) expect(want, command own, args ...string) error {
+	got, err := c.do(command, args...)
+	if err == nil && got != string(want) {
+		err = failf("%s: the reply is not %s", command, want).quoting([]byte(got))
 	}
 	return err
 }
 
 // do sends a command and returns the text of a simple or bulk reply. Errors contain the
 // name of the command but no arguments.
-func (c *redisClient) do(command ...string) (string, error) { return c.ask(c.readReply, command) }
+func (c *redisClient) do(command own, args ...string) (string, error) {
+	return c.ask(c.readReply, command, args)
+}
 
 // first is do for a command that returns a list. It reads only the first entry, so no command can follow.
-func (c *redisClient) first(command ...string) (string, error) { return c.ask(c.readFirst, command) }
+func (c *redisClient) first(command own, args ...string) (string, error) {
+	return c.ask(c.readFirst, command, args)
+}
 
-func (c *redisClient) ask(read func() (string, error), command []string) (string, error) {
+func (c *redisClient) ask(read func() (string, error), command own, args []string) (string, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(command))
-	for _, word := range command {
+	fmt.Fprintf(&b, "*%d\r\n", 1+len(args))
+	for _, word := range append([]string{string(command)}, args...) {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(word), word)
 	}
 	if _, err := io.WriteString(c.w, b.String()); err != nil {
-		return "", stepError(c.ctx, command[0], err)
+		return "", stepError(c.ctx, command, err)
 	}
-	text, err := read()
+	reply, err := read()
 	if err != nil {
-		return "", stepError(c.ctx, command[0], err)
+		return "", stepError(c.ctx, command, err)
 	}
-	return text, nil
+	return reply, nil
 }
 
 var errNoList = errors.New("the reply is empty")
@@ -146,47 +150,40 @@ var errNoList = errors.New("the reply is empty")
 func (c *redisClient) readFirst() (string, error) {
 	if kind, _ := c.r.Peek(1); string(kind) != "*" {
 		_, err := c.readReply()
-		return "", cmp.Or(err, errors.New("the reply is no list"))
+		return "", cmp.Or[error](err, failf("the reply is no list"))
 	}
 	line, err := c.r.ReadSlice('\n')
 	if err != nil {
 		return "", err
 	}
 	if n, _ := strconv.Atoi(strings.TrimSpace(string(line[1:]))); n < 1 {
-		return "", errNoList
+		return "", ownError(errNoList)
 	}
 	return c.readReply()
 }
 
 func (c *redisClient) readReply() (string, error) {
 	line, err := c.r.ReadSlice('\n')
-	foreign := fmt.Errorf("the reply is not from a Redis server: %s", excerpt(line))
+	foreign := failf("the reply is not from a Redis server").quoting(line)
 	switch {
 	case err == bufio.ErrBufferFull || err == io.EOF && len(line) > 0:
 		return "", foreign
 	case err != nil:
 		return "", err
 	}
-	text := strings.TrimRight(string(line[1:]), "\r\n")
+	rest := strings.TrimRight(string(line[1:]), "\r\n")
 	switch line[0] {
 	case '+':
-		return text, nil
+		return rest, nil
 	case '-':
-		err := errors.New(shorten(text))
-		switch {
-		case text == "ERR max number of clients reached":
-			return "", serverFull(err)
-		case strings.HasPrefix(text, "LOADING "):
-			return "", notReady(err)
-		}
-		return "", err
+		return "", redisError(rest)
 	case '$':
-		n, err := strconv.Atoi(text)
+		n, err := strconv.Atoi(rest)
 		if err != nil || n < 0 {
 			return "", foreign
 		}
 		if n > maxReply {
-			return "", fmt.Errorf("the reply has %d bytes, expected at most %d", n, maxReply)
+			return "", failf("the reply has %d bytes, expected at most %d", n, maxReply)
 		}
 		b := make([]byte, n+2)
 		if _, err := io.ReadFull(c.r, b); err != nil {
@@ -195,4 +192,20 @@ func (c *redisClient) readReply() (string, error) {
 		return string(b[:n]), nil
 	}
 	return "", foreign
+}
+
+// redisCodes are the first words of errors. Redis has them in place of numbers.
+var redisCodes = []own{"ERR", "NOAUTH", "WRONGPASS", "NOPERM", "DENIED", "LOADING", "BUSY", "MASTERDOWN", "CLUSTERDOWN", "MISCONF", "READONLY", "OOM"}
+
+// redisError returns the failure for an error that the server has replied.
+func redisError(reply string) error {
+	code, _, _ := strings.Cut(reply, " ")
+	err := failure{text: textf("error %s", oneOf(code, redisCodes, "of an unknown kind")).insteadOf(reply)}
+	switch {
+	case reply == "ERR max number of clients reached":
+		return serverFull(failure{text: textf("max number of clients reached").insteadOf(reply)})
+	case code == "LOADING":
+		return notReady(err)
+	}
+	return err
 }

@@ -137,7 +137,7 @@ func TestRedisOverTLS(t *testing.T) {
 func waitFor(t *testing.T, p Probe, want string) {
 	t.Helper()
 	if err := needs.Poll(func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(WithAnswers(t.Context()), patience)
 		defer cancel()
 		err := p(ctx)
 		if err == nil && want == "" || err != nil && want != "" && strings.Contains(err.Error(), want) {
@@ -153,7 +153,7 @@ func waitFor(t *testing.T, p Probe, want string) {
 func command(t *testing.T, host string, words ...string) {
 	t.Helper()
 	err := withConn(t.Context(), "redis", "tcp", hostPort(host, 6379), func(conn *limitedConn) error {
-		return newRedisClient(t.Context(), conn).expect("OK", words...)
+		return newRedisClient(t.Context(), conn).expect("OK", own(words[0]), words[1:]...)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -176,14 +176,14 @@ func TestRedisResponses(t *testing.T) {
 		"master":           {[]string{ok, pong, bulk("# Replication\r\nrole:master\r\n"), bulk("")}, true, ""},
 		"copying":          {[]string{ok, pong, bulk("role:slave\r\nmaster_host:10.0.0.1\r\nmaster_port:6379\r\nmaster_sync_in_progress:1\r\n"), bulk("")}, true, "it is a replica of 10.0.0.1:6379, expected a master"},
 		"sentinel":         {[]string{ok, pong, bulk(""), bulk("")}, true, `the reply to INFO replication has no role: ""`},
-		"another role":     {[]string{ok, pong, bulk("role:\x1bking\r\n"), bulk("")}, true, `its role is "\x1bking"`},
+		"another role":     {[]string{ok, pong, bulk("role:\x1bking\r\n"), bulk("")}, true, `its role is neither master nor slave: "\x1bking"`},
 		"loading":          {[]string{ok, "-LOADING Redis is loading the dataset in memory\r\n"}, true, "PING: LOADING Redis is loading"},
-		"repeats":          {[]string{"-ERR unknown command 'AUTH', with args beginning with: 'hunter2'\r\n"}, true, "AUTH: ERR unknown command 'AUTH', with args beginning with: '***'"},
+		"repeats":          {[]string{"-ERR unknown command 'AUTH', with args beginning with: 'hunter2'\r\n"}, true, "AUTH: ERR unknown command 'AUTH', with args beginning with: 'hunter2'"},
 		"protected":        {[]string{"-DENIED Redis is running in protected mode\r\n"}, false, "AUTH: DENIED Redis is running in protected mode"},
 		"closed at once":   {[]string{""}, false, "AUTH: EOF"},
 		"closed at ping":   {[]string{ok, ""}, false, "PING: EOF"},
 		"closed in a bulk": {[]string{ok, pong, "$10\r\nrole:"}, false, "INFO: unexpected EOF"},
-		"other pong":       {[]string{ok, "+PING\r\n"}, true, `PING: the reply is "PING", expected PONG`},
+		"other pong":       {[]string{ok, "+PING\r\n"}, true, `PING: the reply is not PONG: "PING"`},
 		"http":             {[]string{"HTTP/1.1 400 Bad Request\r\n\r\n"}, true, foreign + `"HTTP/1.1 400 Bad Request\r\n"`},
 		"number":           {[]string{":1\r\n"}, true, foreign},
 		"empty line":       {[]string{"\r\n"}, true, foreign},

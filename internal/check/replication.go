@@ -3,23 +3,20 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
-	"strconv"
 )
 
 // replication is the replication state of a database server.
 type replication struct {
-	isReplica bool   // it replicates from another server, or is configured to
-	source    string // the address of that server, if known
-	writable  bool   // it accepts writes from clients
-	// stopped is the reason why replication has stopped, "" if it runs. A server that should replicate
+	isReplica bool // it replicates from another server, or is configured to
+	source    text // the address of that server, if known
+	writable  bool // it accepts writes from clients
+	// stopped is the reason why replication has stopped, empty if it runs. A server that should replicate
 	// but has no source is no replica, and has a reason, too. An unreachable master
 	// does not count: otherwise all replicas would become unhealthy with their master,
 	// and no server would be left to read from. Use max_lag to limit the age of the data.
-	stopped    string
+	stopped    text
 	lag        float64 // age of the data in seconds
-	lagUnknown string  // why there is no lag
+	lagUnknown text    // why there is no lag
 }
 
 type firstStart struct{}
@@ -40,42 +37,34 @@ var ErrReplica = errors.New("expected a master")
 // checkRole returns an error if the server does not have the role "master" or "replica",
 // or any of them if role is "". maxLag is the greatest lag in seconds, or nil.
 func (r replication) checkRole(ctx context.Context, role string, maxLag any) error {
-	name := "it is a replica"
-	if r.source != "" {
-		name += " of " + r.source
+	name := textf("it is a replica")
+	if !r.source.isEmpty() {
+		name = textf("%s of %s", name, r.source)
 	}
 	limit, limited := maxLag.(int)
 	switch {
 	case role == "" && !r.isReplica && !r.writable && ctx.Value(firstStart{}) != nil:
 		return nil
-	case !r.isReplica && r.stopped != "":
-		return errors.New(r.stopped)
+	case !r.isReplica && !r.stopped.isEmpty():
+		return failure{text: r.stopped}
 	case role == "master" && r.isReplica:
-		return fmt.Errorf("%s, %w", name, ErrReplica)
+		return failf("%s, %s", name, ownError(ErrReplica))
 	case role == "master" && !r.writable:
-		return errors.New("it is read-only, expected a master")
+		return failf("it is read-only, expected a master")
 	case role == "replica" && !r.isReplica && r.writable:
-		return ErrPrimary
+		return ownError(ErrPrimary)
 	case role == "replica" && !r.isReplica:
-		return errors.New(ErrPrimary.Error()) // but no primary either
+		return marked(ownError(ErrPrimary)) // but no primary either
 	case !r.isReplica && !r.writable:
-		return errors.New("it is read-only and does not replicate: neither master nor replica")
+		return failf("it is read-only and does not replicate: neither master nor replica")
 	case !r.isReplica:
 		return nil
-	case r.stopped != "":
-		return fmt.Errorf("%s, but replication has stopped: %s", name, r.stopped)
-	case limited && r.lagUnknown != "":
-		return fmt.Errorf("%s, but its lag is unknown: %s", name, r.lagUnknown)
+	case !r.stopped.isEmpty():
+		return failf("%s, but replication has stopped: %s", name, r.stopped)
+	case limited && !r.lagUnknown.isEmpty():
+		return failf("%s, but its lag is unknown: %s", name, r.lagUnknown)
 	case limited && r.lag > float64(limit):
-		return fmt.Errorf("%s with a lag of %s s, expected at most %d s", name, strconv.FormatFloat(r.lag, 'g', 4, 64), limit)
+		return failf("%s with a lag of %.4g s, expected at most %d s", name, r.lag, limit)
 	}
 	return nil
-}
-
-// joinAddress joins a host and a port from a response. Either can be missing.
-func joinAddress(host, port string) string {
-	if host == "" || port == "" {
-		return shorten(host)
-	}
-	return shorten(net.JoinHostPort(host, port))
 }

@@ -7,11 +7,11 @@ import (
 
 func TestCheckRole(t *testing.T) {
 	master := replication{writable: true}
-	replica := replication{isReplica: true, source: "10.0.0.1:3306", lag: 7.25}
+	replica := replication{isReplica: true, source: textf("10.0.0.1:3306"), lag: 7.25}
 	writable, stopped, lost, reader := replica, replica, replica, replication{}
 	writable.writable = true
-	stopped.stopped = "a duplicate"
-	lost.lagUnknown = "it is not connected"
+	stopped.stopped = textf("a duplicate")
+	lost.lagUnknown = textf("it is not connected")
 	for _, c := range []struct {
 		s      replication
 		role   string
@@ -51,8 +51,8 @@ func TestCheckRole(t *testing.T) {
 func TestParseRedisRole(t *testing.T) {
 	for info, want := range map[string]replication{
 		"role:master\r\nconnected_slaves:0\r\n": {writable: true},
-		"# Replication\r\nrole:slave\r\nmaster_host:::1\r\nmaster_port:6379\r\nmaster_link_status:down\r\nmaster_sync_in_progress:0\r\n": {isReplica: true, source: "[::1]:6379"},
-		"role:slave\nmaster_host:db\nmaster_sync_in_progress:1":                                                                          {isReplica: true, source: "db", stopped: "the first copy of all data is not complete"},
+		"# Replication\r\nrole:slave\r\nmaster_host:::1\r\nmaster_port:6379\r\nmaster_link_status:down\r\nmaster_sync_in_progress:0\r\n": {isReplica: true, source: textf("[::1]:6379")},
+		"role:slave\nmaster_host:db\nmaster_sync_in_progress:1":                                                                          {isReplica: true, source: text{"another host", "db"}, stopped: textf("the first copy of all data is not complete")},
 	} {
 		if got, err := parseRedisRole(info, ""); err != nil || got != want {
 			t.Errorf("%q: %+v, %v", info, got, err)
@@ -77,9 +77,9 @@ func TestParsePostgresRole(t *testing.T) {
 		"f f f f 12.5":    {},
 		"t f f t 1000.5":  {isReplica: true}, // the master is idle
 		"t f f f 1000.5":  {isReplica: true, lag: 1000.5},
-		"t f f f NULL":    {isReplica: true, lagUnknown: "it has replayed no transaction since it started"},
-		"t f t t 1000.5":  {isReplica: true, stopped: "replay is paused"},
-		"t f t f 0.00025": {isReplica: true, stopped: "replay is paused", lag: 0.00025},
+		"t f f f NULL":    {isReplica: true, lagUnknown: textf("it has replayed no transaction since it started")},
+		"t f t t 1000.5":  {isReplica: true, stopped: textf("replay is paused")},
+		"t f t f 0.00025": {isReplica: true, stopped: textf("replay is paused"), lag: 0.00025},
 	} {
 		if got, err := parsePostgresRole(row(values)); err != nil || got != want {
 			t.Errorf("%s: %+v, %v, want %+v", values, got, err, want)
@@ -95,8 +95,8 @@ func TestParsePostgresRole(t *testing.T) {
 // Before the first takeover, a new database is read-only and does not replicate. A check that names a role still fails.
 func TestFirstStart(t *testing.T) {
 	ctx := FirstStart(t.Context())
-	unused, outside := replication{}, replication{stopped: "it has not joined its group"}
-	stopped := replication{isReplica: true, stopped: "changes are not applied"}
+	unused, outside := replication{}, replication{stopped: textf("it has not joined its group")}
+	stopped := replication{isReplica: true, stopped: textf("changes are not applied")}
 	for _, r := range []replication{unused, outside} {
 		if err := r.checkRole(ctx, "", nil); err != nil {
 			t.Errorf("%+v: %v", r, err)

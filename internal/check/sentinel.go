@@ -3,10 +3,8 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
-	"net/netip"
-	"slices"
+	"strconv"
 
 	"murakumo/internal/check/expr"
 )
@@ -31,7 +29,7 @@ func sentinelCheck(c expr.Call) Probe {
 			}
 			master, err := r.first("SENTINEL", "get-master-addr-by-name", c.Text("master"))
 			if errors.Is(err, errNoList) {
-				return fmt.Errorf("it monitors no master named %s", excerpt([]byte(c.Text("master"))))
+				return failf("it monitors no master named %s", own(strconv.Quote(c.Text("master"))))
 			} else if err != nil {
 				return err
 			}
@@ -44,17 +42,15 @@ func sentinelCheck(c expr.Call) Probe {
 func expectThisHost(ctx context.Context, master string) error {
 	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", master)
 	if err != nil {
-		return fmt.Errorf("looking up the master %s: %w", excerpt([]byte(master)), err)
+		// The error has the name, which is the server's text.
+		return failure{textf("looking up the name of the master has failed").with(err.Error()), []error{err}}
 	}
-	own, err := net.InterfaceAddrs()
+	isOwn, err := hasAnyAddress(addresses...)
 	if err != nil {
-		return cannotTell(fmt.Errorf("reading the addresses of this host: %w", err))
+		return cannotTell(failf("reading the addresses of this host: %s", err))
 	}
-	for _, a := range own {
-		p, _ := netip.ParsePrefix(a.String())
-		if slices.ContainsFunc(addresses, func(m netip.Addr) bool { return m.Unmap().WithZone("") == p.Addr() }) {
-			return nil
-		}
+	if !isOwn {
+		return failf("the master is %s, which is not this host", otherHost(master, ""))
 	}
-	return fmt.Errorf("the master is %s, which is not this host", shorten(master))
+	return nil
 }

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"encoding/base64"
-	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -27,66 +24,58 @@ func init() { newProbe["smtp_check"] = smtpCheck }
 // also starts TLS if the server offers it, and logs in. With `tls` the connection is
 // encrypted from the start (RFC 8314).
 func smtpCheck(c expr.Call) Probe {
-	s := smtpSession{host: c.Text("host"), user: c.Text("user"), password: c.Text("password"), helo: c.Text("helo"), implicitTLS: c.Bool("tls")}
+	s := smtpSession{host: serverName(c), user: c.Text("user"), password: c.Text("password"), helo: c.Text("helo"), implicitTLS: c.Bool("tls"), insecure: c.Bool("insecure")}
 	if s.helo == "" {
 		s.helo = "localhost" // like Ruby's Net::SMTP
 	}
-	address := hostPort(s.host, c.Int("port"))
+	address := hostPort(c.Text("host"), c.Int("port"))
 	return func(ctx context.Context) error {
-		err := withConn(ctx, "smtp", "tcp", address, func(conn *limitedConn) error { return s.run(ctx, conn) })
-		// The server may repeat the password as it was sent, in base64.
-		b64 := base64.StdEncoding.EncodeToString
-		return redact([]string{b64([]byte("\x00" + s.user + "\x00" + s.password)), b64([]byte(s.password))}, err)
+		return withConn(ctx, "smtp", "tcp", address, func(conn *limitedConn) error {
+			conn, err := startOptionalTLS(ctx, conn, c)
+			if err != nil {
+				return err
+			}
+			return s.run(ctx, conn)
+		})
 	}
 }
 
 type smtpSession struct {
 	host, user, password, helo string
-	implicitTLS                bool
+	implicitTLS, insecure      bool
 }
 
 func (s *smtpSession) run(ctx context.Context, conn *limitedConn) error {
-	failed := func(step string, err error) error {
-		return stepError(ctx, step, errors.New(shorten(err.Error())))
-	}
 	local := isLoopback(conn)
-	if s.implicitTLS {
-		// Without a user there is no password to protect.
-		secure, err := startTLS(ctx, conn, s.tlsConfig(!local && s.user != ""))
-		if err != nil {
-			return err
-		}
-		conn = secure
-	}
 	if err := checkGreeting(conn); err != nil {
-		return failed("greeting", err)
+		return stepError(ctx, "greeting", err)
 	}
 	client, err := smtp.NewClient(conn, s.host)
 	if err != nil {
-		return failed("greeting", err)
+		return stepError(ctx, "greeting", err)
 	}
 	if err := client.Hello(s.helo); err != nil {
-		return failed("EHLO "+s.helo, err)
+		return stepError(ctx, "EHLO "+own(s.helo), err)
 	}
 	if s.user != "" {
 		encrypted := s.implicitTLS
 		if offered, _ := client.Extension("STARTTLS"); offered {
-			if err := client.StartTLS(s.tlsConfig(!local)); err != nil {
-				return failed("STARTTLS", err)
+			if err := client.StartTLS(s.tlsConfig(!local && !s.insecure)); err != nil {
+				return stepError(ctx, "STARTTLS", err)
 			}
 			encrypted = true
 		}
 		_, offered := client.Extension("AUTH")
 		auth := s.mechanism(strings.Fields(offered), encrypted || local)
 		if auth == nil {
-			return fmt.Errorf("AUTH: the server offers %s (TLS: %t), which would not protect the password", excerpt([]byte(offered)), encrypted)
+			return failf("AUTH: the server offers no method that protects the password (TLS: %t)", encrypted).quoting([]byte(offered))
 		}
 		if err := client.Auth(auth); err != nil {
-			return failed("AUTH", err)
+			return stepError(ctx, "AUTH", err)
 		}
 	}
 	if err := client.Quit(); err != nil {
-		return failed("QUIT", err)
+		return stepError(ctx, "QUIT", err)
 	}
 	return nil
 }
@@ -101,13 +90,13 @@ func checkGreeting(conn *limitedConn) error {
 		return err
 	}
 	if _, err := strconv.ParseUint(string(start[:3]), 10, 16); err != nil {
-		return fmt.Errorf("it is not from a mail server: %s", excerpt(start))
+		return failf("it is not from a mail server").quoting(start)
 	}
 	conn.unread = start
 	return nil
 }
 
-// tlsConfig verifies the certificate if a password is to be sent over a network. On this
+// tlsConfig is for STARTTLS. It verifies the certificate if a password is to be sent over a network. On this
 // host the certificate is mostly self-signed.
 func (s *smtpSession) tlsConfig(verify bool) *tls.Config {
 	config := &tls.Config{ServerName: s.host, InsecureSkipVerify: !verify, MinVersion: tls.VersionTLS12}
@@ -152,7 +141,7 @@ func checkIterations(fromServer []byte) error {
 	for part := range bytes.SplitSeq(fromServer, []byte(",")) {
 		if count, ok := bytes.CutPrefix(part, []byte("i=")); ok {
 			if n, err := strconv.Atoi(string(count)); err != nil || n > maxIterations {
-				return fmt.Errorf("SCRAM: the server requests %s iterations, expected at most %d", excerpt(count), maxIterations)
+				return failf("SCRAM: the server requests too many iterations, expected at most %d", maxIterations).quoting(count)
 			}
 		}
 	}

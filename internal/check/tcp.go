@@ -1,12 +1,14 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net"
 	"time"
+
+	"github.com/go-sql-driver/mysql"
 
 	"murakumo/internal/check/expr"
 )
@@ -51,7 +53,8 @@ func refusingGreeting(ctx context.Context, conn net.Conn) error {
 		return nil
 	}
 	code := binary.LittleEndian.Uint16(packet[5:])
-	err = fmt.Errorf("the server at %v refuses clients: error %d: %s", conn.RemoteAddr(), code, shorten(string(packet[head:n])))
+	refusal := &mysql.MySQLError{Number: code, Message: string(packet[head:n])}
+	err = failf("the server at %s refuses clients: %s", own(conn.RemoteAddr().String()), refusal)
 	if code == tooManyConnections {
 		return serverFull(err)
 	}
@@ -65,6 +68,7 @@ const maxMatch = 16 << 10
 // expression. It matches what has arrived so far, so $ can match at any pause.
 func tcpMatch(c expr.Call) Probe {
 	address, regex, send := hostPort(c.Text("host"), c.Int("port")), c.Regexp("regex"), c.Text("send")
+	what := "tcp " + own(address)
 	return func(ctx context.Context) error {
 		conn, err := dial(withOwnHeader(ctx, send), "tcp", address)
 		if err != nil {
@@ -74,10 +78,12 @@ func tcpMatch(c expr.Call) Probe {
 		defer interrupt(ctx, conn)()
 
 		if _, err := io.WriteString(conn, send); err != nil {
-			return stepError(ctx, "tcp "+address+": sending", err)
+			return stepError(ctx, what+": sending", err)
 		}
 		response := make([]byte, 0, maxMatch)
-		shown := func() string { return excerpt(hideSent(response, send)) }
+		noMatch := func() error {
+			return failf("%s: no match in the first %d bytes", what, len(response)).quoting(response)
+		}
 		for len(response) < maxMatch {
 			n, err := conn.Read(response[len(response):maxMatch])
 			response = response[:len(response)+n]
@@ -85,11 +91,11 @@ func tcpMatch(c expr.Call) Probe {
 			case n > 0 && regex.Match(response):
 				return nil
 			case err == io.EOF:
-				return fmt.Errorf("tcp %s: no match before the server closed the connection: %s", address, shown())
+				return failf("%s: no match before the server closed the connection", what).quoting(response)
 			case err != nil:
-				return stepError(ctx, fmt.Sprintf("tcp %s: no match in the first %d bytes, %s", address, len(response), shown()), err)
+				return failf("%s: %s", noMatch(), cmp.Or(ctx.Err(), err))
 			}
 		}
-		return fmt.Errorf("tcp %s: no match in the first %d bytes, which begin with %s", address, maxMatch, shown())
+		return noMatch()
 	}
 }

@@ -63,7 +63,7 @@ func TestTCPMatch(t *testing.T) {
 	for _, c := range []struct{ name, send, regex, want string }{
 		{"banner", "220 mail.example.com ESMTP\r\n", "^220 ", ""},
 		{"late match", strings.Repeat("x", maxMatch-3) + "end", "end$", ""},
-		{"too late", strings.Repeat("x", maxMatch-2) + "end", "end", `no match in the first 16384 bytes, which begin with "xxx`},
+		{"too late", strings.Repeat("x", maxMatch-2) + "end", "end", `no match in the first 16384 bytes: "xxx`},
 		{"no match", "550 go away\r\n", "^220 ", `no match before the server closed the connection: "550 go away\r\n"`},
 		{"nothing", "", "^220 ", `no match before the server closed the connection: ""`},
 		{"garbage", "\x00\x01\xff", "^220 ", `"\x00\x01\xff"`},
@@ -81,7 +81,7 @@ func TestTCPMatch(t *testing.T) {
 
 	sends := "tcp_match %d, \"AUTH hunter2\\r\\n\", 'OK'"
 	repeats := serve(t, func(conn net.Conn) { _, _ = io.CopyN(conn, conn, 14) })
-	fails(t, compile(t, fmt.Sprintf(sends, repeats)), fmt.Sprintf(`tcp_match %d, '***', 'OK': tcp 127.0.0.1:%[1]d: no match before the server closed the connection: "***"`, repeats))
+	fails(t, compile(t, fmt.Sprintf(sends, repeats)), fmt.Sprintf(`tcp_match %d, '***', 'OK': tcp 127.0.0.1:%[1]d: no match before the server closed the connection: "AUTH hunter2\r\n"`, repeats))
 
 	// A match that arrives in two parts, from a server that keeps the connection open.
 	halves := serve(t, func(conn net.Conn) {

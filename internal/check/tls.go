@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"net/netip"
 	"time"
 
@@ -26,23 +25,23 @@ func tlsCheck(c expr.Call) Probe {
 		if err != nil {
 			return err
 		}
-		defer conn.Close() // see startTLS
+		defer conn.Close() // see startOptionalTLS
 		secure := tls.Client(conn, &tls.Config{
 			ServerName:         host,
 			InsecureSkipVerify: true, // see above
 		})
 		if err := secure.HandshakeContext(ctx); err != nil {
-			return stepError(ctx, "tls "+address+": handshake", err)
+			return stepError(ctx, "tls "+own(address)+": handshake", err)
 		}
 		// After a handshake there is always one.
 		cert := secure.ConnectionState().PeerCertificates[0]
 		if _, err := netip.ParseAddr(host); err != nil {
 			if err := cert.VerifyHostname(host); err != nil {
-				return fmt.Errorf("tls %s: %w", address, err)
+				return failf("tls %s: %s", own(address), err)
 			}
 		}
 		if err := checkValidity(cert, time.Now(), days); err != nil {
-			return fmt.Errorf("tls %s: %w", address, err)
+			return failf("tls %s: %s", own(address), err)
 		}
 		return nil
 	}
@@ -54,19 +53,19 @@ func serverName(c expr.Call) string { return cmp.Or(c.Text("name"), c.Text("host
 // checkValidity returns an error if a certificate is not valid now and for some more days.
 func checkValidity(cert *x509.Certificate, now time.Time, days int) error {
 	const day = 24 * time.Hour
-	date := func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+	date := func(t time.Time) own { return own(t.UTC().Format("2006-01-02 15:04 UTC")) }
 	left := cert.NotAfter.Sub(now)
 	switch {
 	case now.Before(cert.NotBefore):
-		return fmt.Errorf("the certificate is not valid before %s", date(cert.NotBefore))
+		return failf("the certificate is not valid before %s", date(cert.NotBefore))
 	case left < 0:
-		return fmt.Errorf("the certificate expired on %s", date(cert.NotAfter))
+		return failf("the certificate expired on %s", date(cert.NotAfter))
 	case left < time.Duration(days)*day:
-		in := fmt.Sprintf("%d days", left/day)
+		in := textf("%d days", int(left/day))
 		if left/day == 1 {
-			in = "1 day"
+			in = textf("1 day")
 		}
-		return fmt.Errorf("the certificate expires on %s, in %s, expected %d or more", date(cert.NotAfter), in, days)
+		return failf("the certificate expires on %s, in %s, expected %d or more", date(cert.NotAfter), in, days)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"fmt"
 	"io"
 
 	"murakumo/internal/check/expr"
@@ -14,6 +13,7 @@ func init() { newProbe["udp_match"] = udpMatch }
 // does not retry; the setting `unhealthy` decides how many failures count.
 func udpMatch(c expr.Call) Probe {
 	address, regex, send := hostPort(c.Text("host"), c.Int("port")), c.Regexp("regex"), c.Text("send")
+	what := "udp " + own(address)
 	return func(ctx context.Context) error {
 		// A connected socket receives packets from this server only, and "connection
 		// refused" if its port is closed.
@@ -25,15 +25,15 @@ func udpMatch(c expr.Call) Probe {
 		defer interrupt(ctx, conn)()
 
 		if _, err := io.WriteString(conn, send); err != nil {
-			return stepError(ctx, "udp "+address+": sending", err)
+			return stepError(ctx, what+": sending", err)
 		}
 		response := make([]byte, 64<<10)
 		n, err := conn.Read(response)
 		if err != nil {
-			return stepError(ctx, "udp "+address+": waiting for a response", err)
+			return stepError(ctx, what+": waiting for a response", err)
 		}
 		if !regex.Match(response[:n]) {
-			return fmt.Errorf("udp %s: no match in the response of %d bytes: %s", address, n, excerpt(hideSent(response[:n], send)))
+			return failf("%s: no match in the response of %d bytes", what, n).quoting(response[:n])
 		}
 		return nil
 	}

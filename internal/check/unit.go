@@ -39,7 +39,7 @@ func systemCommand(what, name string, args ...string) Probe {
 			err = Command(append([]string{path}, args...))(ctx)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", what, err)
+			return ownError(fmt.Errorf("%s: %w", what, err)) // the line of a program stays
 		}
 		return nil
 	}

@@ -10,13 +10,13 @@ import (
 const unknownFor = time.Minute
 
 // Repeated returns the probe for a check that runs again and again, one run at a time. When it has had
-// [ErrUnknown] for a minute, that result becomes a failure.
+// [ErrUnknown] for a minute, that result becomes a failure. [ErrUnverified] never does.
 func Repeated(probe Probe) Probe {
 	var since time.Time
 	return func(ctx context.Context) error {
 		err := probe(ctx)
 		switch {
-		case !errors.Is(err, ErrUnknown):
+		case !errors.Is(err, ErrUnknown) || errors.Is(err, ErrUnverified):
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()

@@ -19,10 +19,10 @@ type Resolver struct {
 	// without dots at its ends; "" for all. The longest suffix that matches a name applies.
 	Suffix string
 	Addr   netip.AddrPort
-	// TLS is for DNS over TLS (RFC 7858). The certificate must match Name; without a name
-	// it is not verified.
-	TLS  bool
-	Name string
+	// TLS is for DNS over TLS (RFC 7858). The certificate must be valid for Name, or without a name for
+	// the address. With Insecure, any certificate is accepted.
+	TLS, Insecure bool
+	Name          string
 }
 
 // String returns the suffix, if there is one, and the address.
@@ -39,7 +39,9 @@ func (r Resolver) address() string {
 	if r.TLS {
 		s = overTLS + s
 	}
-	if r.Name != "" {
+	if r.Insecure {
+		s += "#" + anyCertificate
+	} else if r.Name != "" {
 		s += "#" + r.Name
 	}
 	return s
@@ -47,6 +49,9 @@ func (r Resolver) address() string {
 
 // overTLS is the prefix of an upstream with DNS over TLS.
 const overTLS = "tls://"
+
+// anyCertificate is the word in place of a name that switches the verification off.
+const anyCertificate = "insecure"
 
 // aResolver is the form of an entry.
 const aResolver = "an IP address, with :port if it is not 53, or tls://address:port#name"
@@ -119,6 +124,9 @@ func readResolver(text string) (Resolver, error) {
 		addr = strings.TrimSuffix(strings.TrimPrefix(addr, "["), "]")
 	}
 	at, err := serverAddr(addr, portOverTLS)
+	if name == anyCertificate {
+		return Resolver{Addr: at, TLS: true, Insecure: true}, err
+	}
 	return Resolver{Addr: at, TLS: true, Name: name}, err
 }
 

@@ -214,7 +214,7 @@ func TestPlanted(t *testing.T) {
 		}
 	}
 	for alias, want := range map[string]string{
-		"get": "expected 204", "match": "no match", "tcp": "HTTP/1.0 200", "logins": "smtp_check", "program": "HOSTILE", "hook": "HOSTILE",
+		"get": "expected 204", "match": "no match", "tcp": "no match", "logins": "smtp_check", "program": "HOSTILE", "hook": "HOSTILE",
 	} {
 		await(alias, want)
 	}

@@ -31,6 +31,11 @@ func (c Call) Value(param string) any {
 	panic(fmt.Sprintf("expr: %s has no parameter %s", c.Name, param))
 }
 
+// Has reports whether the check has a parameter.
+func (c Call) Has(param string) bool {
+	return slices.ContainsFunc(c.sig.Params, func(p Param) bool { return p.Name == param })
+}
+
 // Int returns an argument that is an integer.
 func (c Call) Int(param string) int { return c.Value(param).(int) }
 
@@ -48,41 +53,28 @@ func (c Call) Regexp(param string) *regexp.Regexp {
 	return regexp.MustCompile(c.Value(param).(string))
 }
 
-// hide returns an argument with *** in place of what must not be logged, and those texts: all of a
+// hide returns an argument with *** in place of what must not be logged, and whether it has any: all of a
 // secret parameter, the query of a path, and the values of headers.
-func (c Call) hide(i int) (shown any, secrets []string) {
+func (c Call) hide(i int) (shown any, isSecret bool) {
 	text, _ := c.args[i].(string)
 	switch p := c.sig.Params[i]; {
 	case p.Secret && text != "":
-		return "***", []string{text}
+		return "***", true
 	case p.Type == Path:
 		if path, query, _ := strings.Cut(text, "?"); query != "" {
-			return path + "?***", []string{query}
+			return path + "?***", true
 		}
 	case p.Type == Headers && c.args[i] != nil:
 		var lines []any
 		for _, h := range c.Headers(p.Name) {
 			if !h.IsHost() && h.Value != "" {
-				// A server may repeat a token without the scheme before it.
-				secrets = append(secrets, h.Value, h.Value[strings.LastIndexByte(h.Value, ' ')+1:])
-				h.Value = "***"
+				h.Value, isSecret = "***", true
 			}
 			lines = append(lines, h.Name+": "+h.Value)
 		}
-		return lines, secrets
+		return lines, isSecret
 	}
-	return c.args[i], nil
-}
-
-// Secrets returns what must not be logged. It leaves out texts shorter than
-// four bytes: replacing them in a log would make it unreadable.
-func (c Call) Secrets() []string {
-	var all []string
-	for i := range c.sig.Params {
-		_, secrets := c.hide(i)
-		all = append(all, secrets...)
-	}
-	return slices.DeleteFunc(all, func(s string) bool { return len(s) < 4 })
+	return c.args[i], false
 }
 
 // HasPassword reports whether a check of the script has a password, or a header that may be one. A
@@ -90,8 +82,8 @@ func (c Call) Secrets() []string {
 func (s *Script) HasPassword() (found bool) {
 	s.each(func(c Call) {
 		for i, p := range c.sig.Params {
-			if _, secrets := c.hide(i); p.Name == "password" || p.Type == Headers {
-				found = found || len(secrets) > 0
+			if _, isSecret := c.hide(i); p.Name == "password" || p.Type == Headers {
+				found = found || isSecret
 			}
 		}
 	})

@@ -58,6 +58,9 @@ var (
 	headersParam = Param{Name: "headers", Type: Headers, Named: true}
 )
 
+// insecureParam lets a check send its password to another host with any certificate.
+var insecureParam = Param{Name: "insecure", Type: Bool, Default: false, Named: true}
+
 // signatures has all checks, ordered by name. Parameters and defaults of the old checks are
 // those of the Ruby helpers.
 var signatures = []Signature{
@@ -146,6 +149,7 @@ var signatures = []Signature{
 		{Name: "role", Type: Role},
 		{Name: "tls", Type: Bool, Default: false},
 		{Name: "user", Type: Text, Named: true},
+		nameParam, insecureParam,
 	}},
 	{"sentinel_check", []Param{
 		{Name: "master", Type: Text, Required: true},
@@ -153,6 +157,7 @@ var signatures = []Signature{
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "password", Type: Text, Secret: true},
 		{Name: "tls", Type: Bool, Default: false},
+		nameParam, insecureParam,
 	}},
 	{"smtp_check", []Param{
 		{Name: "host", Type: Host, Required: true},
@@ -161,6 +166,7 @@ var signatures = []Signature{
 		{Name: "user", Type: Text},
 		{Name: "password", Type: Text, Secret: true},
 		{Name: "tls", Type: Bool, Default: false},
+		nameParam, insecureParam,
 	}},
 	{"tcp_check", []Param{
 		{Name: "port", Type: Port, Required: true},

@@ -195,7 +195,7 @@ func TestOptionalArguments(t *testing.T) {
 		"postgres_role 'u', nil, 1, 'h', nil, '5'":     "1:38 got a string",
 		"postgres_role 'u', nil, 1, 'h', 'Master'":     "1:33 role: expected 'master' or 'replica' or nil",
 		"postgres_check nil":                           "1:16 user: expected a string in quotes; got nil",
-		"smtp_check":                                   "1:1 takes 1 to 6 arguments, got 0: smtp_check(host, port=25, helo=nil, user=nil, password=nil, tls=false)",
+		"smtp_check":                                   "1:1 takes 1 to 8 arguments, got 0: smtp_check(host, port=25, helo=nil, user=nil, password=nil, tls=false, name=nil, insecure=false)",
 		`smtp_check 'mx', 25, "a\r\nQUIT"`:             "1:22 helo: expected a host name or address in quotes or nil; this string is neither",
 		"smtp_check 25":                                "1:12 host: expected a host name",
 		"redis_check 1, 'h', nil, true":                "1:26 got true",
@@ -204,15 +204,15 @@ func TestOptionalArguments(t *testing.T) {
 }
 
 func TestSecrets(t *testing.T) {
-	for src, want := range map[string]string{
-		"redis_check 6379, 'h', 'hunter2'": "hunter2",
-		"redis_check 6379, 'h', ''":        "",
-		"redis_check":                      "",
-		"mysql_check 'root', 'hunter2'":    "hunter2",
-		"tcp_check 80":                     "",
+	for src, want := range map[string]bool{
+		"redis_check 6379, 'h', 'hunter2'": true,
+		"redis_check 6379, 'h', ''":        false,
+		"redis_check":                      false,
+		"mysql_check 'root', 'hunter2'":    true,
+		"tcp_check 80":                     false,
 	} {
-		got := mustParse(t, src).lines[0].(Call).Secrets()
-		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || got[0] != want) {
+		s := mustParse(t, src)
+		if got := s.LogValue().String(); s.HasPassword() != want || strings.Contains(got, "***") != want || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: %q", src, got)
 		}
 	}
@@ -254,8 +254,8 @@ func TestHeadersAreSecret(t *testing.T) {
 	if got, want := s.LogValue().String(), "http_get '/', headers=['Host: www:81', 'Authorization: ***']"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := s.lines[0].(Call).Secrets(); !reflect.DeepEqual(got, []string{"Bearer hunter2", "hunter2"}) || !s.HasPassword() {
-		t.Errorf("the secrets are %q", got)
+	if !s.HasPassword() {
+		t.Error("a header does not count as a password")
 	}
 	if mustParse(t, "http_get '/', headers=['Host: www']").HasPassword() {
 		t.Error("Host counts as a password")

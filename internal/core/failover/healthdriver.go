@@ -22,7 +22,11 @@ type Shell struct {
 // Unknown is the result of a check that could not tell whether the service works: its server is full, for example. It changes
 // nothing. The check itself limits how long it has this result. With [HealthRule.Follows] it is a failure: that alone moves no duty, and
 // an old primary that still counted as chosen would keep the duty from the new one.
-type Unknown struct{ Err error }
+type Unknown struct {
+	Err error
+	// Unverified reports that the check cannot verify a certificate. That has no limit.
+	Unverified bool
+}
 
 func (u Unknown) Error() string { return u.Err.Error() }
 
@@ -156,13 +160,12 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 	defer next.Stop()
 	wasUnknown := false
 	use := func(result error) {
-		_, unknown := errors.AsType[Unknown](result)
+		why, unknown := errors.AsType[Unknown](result)
 		if rule.Follows {
 			unknown = false
 		}
 		if unknown && !wasUnknown {
-			d.Log.Warn("a health check cannot tell whether the service works; after a minute, that counts as a failure", "alias", d.Name, "health", state.Health, "error", result,
-				"problem", problem.CheckUnsure.Code)
+			d.warnUnknown(why, state.Health)
 		}
 		if wasUnknown = unknown; unknown {
 			return
@@ -244,6 +247,16 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 			next.Reset(time.Until(due))
 		}
 	}
+}
+
+func (d *HealthDriver) warnUnknown(why Unknown, h Health) {
+	if why.Unverified {
+		d.Log.Warn("a health check cannot verify a certificate; the health stays as it is", "alias", d.Name, "health", h, "error", why,
+			"problem", problem.CheckUnverified.Code)
+		return
+	}
+	d.Log.Warn("a health check cannot tell whether the service works; after a minute, that counts as a failure", "alias", d.Name, "health", h, "error", why,
+		"problem", problem.CheckUnsure.Code)
 }
 
 func (d *HealthDriver) carryOut(rule HealthRule, e Effect, h Health, cause error) {

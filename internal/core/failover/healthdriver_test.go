@@ -359,7 +359,7 @@ func TestCheckThatCannotTell(t *testing.T) {
 		})
 		defer start(t, d)()
 		time.Sleep(time.Second / 2)
-		say(Unknown{errors.New("sorry, too many clients already")})
+		say(Unknown{Err: errors.New("sorry, too many clients already")})
 		time.Sleep(time.Minute)
 		if got := r.acts(); len(got) != 0 {
 			t.Errorf("a full server counts as dead at once: %+v", got)
@@ -377,7 +377,7 @@ func TestFollowThatCannotTell(t *testing.T) {
 		d := NewHealthDriver(HealthDriver{
 			Name: "db", Addr: func() netip.Addr { return self },
 			Rule:    HealthRule{Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 2, Init: Healthy, Follows: true},
-			Check:   func(context.Context) error { return Unknown{errors.New("sorry, too many clients already")} },
+			Check:   func(context.Context) error { return Unknown{Err: errors.New("sorry, too many clients already")} },
 			Publish: func(Health) {}, Shell: r.shell(),
 		})
 		defer start(t, d)()

@@ -45,6 +45,11 @@ var (
 		Title: "the check of {alias} on {host} cannot tell whether the service works", Reason: "{detail}",
 		Remedy: "After a minute, that counts as a failure. To test it there: mrkmctl check {alias}",
 	})
+	CheckUnverified = Define[AliasDetail](Row{
+		Code: "check-unverified", Kind: KindService, Severity: Warning,
+		Title: "a check of {alias} on {host} cannot verify the certificate of its server, and tests nothing", Reason: "{detail}",
+		Remedy: trustServer + " Until then this host does not notice a fault of that server, and does not become healthy after a failure or a reboot.",
+	})
 	// LoopbackOnly degrades a service without a client check. It proves no outage: a rule of the kernel or a proxy can bring clients there.
 	LoopbackOnly = Define[LocalPort](Row{
 		Code: "loopback-only", Kind: KindService, Severity: Warning, NoticedLate: true, EndsLate: true,
@@ -60,6 +65,9 @@ var (
 		Remedy: "Repair the certificate and its key. The check shows the earlier pair, but it fails when that expires, or after a restart of the daemon.",
 	})
 )
+
+// trustServer is the remedy for a check that cannot verify a certificate.
+const trustServer = "Install the CA of that server on {host}, and let name= in the check match the certificate; or add insecure=true to the check. Then reload."
 
 // LocalPort is a port that a check tests, and the address of the loopback at which its server listens.
 type LocalPort struct {

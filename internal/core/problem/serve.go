@@ -179,7 +179,7 @@ var (
 		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
 		Title: "no TLS connection from {host} to the DNS server {upstream}", Reason: "{error}",
 		Remedy: "Repair the certificate of that server, or correct its port and name under resolver in the file. " +
-			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo",
+			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo. To accept any certificate, write tls://ADDRESS#insecure.",
 	})
 	DNSOverload = Define[Detail](Row{
 		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute, EndsLate: true,
@@ -312,6 +312,11 @@ var (
 		Title: "the backend {backend} of the listener {listener} on {host} fails its check now and then", Reason: "{detail}",
 		Remedy: "It gets clients in between, and may fail some of them. Look for that error in its log, and at its load; to keep clients away, give it weight 0 on each host, and reload. " +
 			"This warning ends then, or when 15 checks in a row have passed.",
+	})
+	BackendUnverified = Define[Backend](Row{
+		Code: "backend-unverified", Kind: KindListener, Severity: Warning, Spread: Shared,
+		Title: "the check of the listener {listener} on {host} cannot verify the certificate of the backend {backend}", Reason: "{detail}",
+		Remedy: trustServer + " Until then the backend gets clients without a test, unless another one passes.",
 	})
 	BackendUnresolved = Define[Backend](Row{
 		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 5 * time.Second,

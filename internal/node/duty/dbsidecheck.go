@@ -25,6 +25,8 @@ type sideChecker struct {
 	*dbBase
 	mu    sync.Mutex
 	state rules.SideCheck
+	// unverified is why the latest run could not verify a certificate, or "".
+	unverified string
 }
 
 // SideCheck returns the state of the check beside the database.
@@ -66,7 +68,7 @@ func (c *sideChecker) run(ctx context.Context) {
 		}
 		if wanted != running {
 			stop()
-			c.update(func(state *rules.SideCheck) { *state = state.ForRole(s.Phase) })
+			c.update(func(state *rules.SideCheck) { *state, c.unverified = state.ForRole(s.Phase), "" })
 			running = wanted
 			stop = c.start(ctx, cfg)
 		}
@@ -100,10 +102,13 @@ func (c *sideChecker) start(ctx context.Context, cfg *config.HealthCheck) (stop 
 
 // recordResult records the result of one probe, and returns it as the health driver expects it.
 func (c *sideChecker) recordResult(ctx context.Context, err error) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return err // the result belongs to an earlier role
+	}
+	c.update(func(*rules.SideCheck) { c.unverified = unverifiedText(err) })
 	switch {
-	case errors.Is(ctx.Err(), context.Canceled): // the result belongs to an earlier role
 	case errors.Is(err, check.ErrUnknown):
-		return failover.Unknown{Err: err}
+		return failover.Unknown{Err: err, Unverified: errors.Is(err, check.ErrUnverified)}
 	case err == nil:
 		c.update(func(state *rules.SideCheck) { state.Passed = true })
 	default:
@@ -122,11 +127,15 @@ func (c *sideChecker) recordHealth(h failover.Health) {
 	})
 }
 
-// problems returns a problem if the check fails.
+// problems returns a problem if the check fails, or cannot verify a certificate.
 func (c *sideChecker) problems() []problem.Problem {
-	state := c.current()
+	c.mu.Lock()
+	state, unverified := c.state, c.unverified
+	c.mu.Unlock()
 	failure := problem.AliasDetail{Alias: c.name, Detail: state.Error, Since: state.FailingSince}
 	switch {
+	case !state.IsFailing() && unverified != "":
+		return []problem.Problem{problem.CheckUnverified.With(problem.AliasDetail{Alias: c.name, Detail: unverified})}
 	case !state.IsFailing():
 		return nil
 	case !state.Primary:

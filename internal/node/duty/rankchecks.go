@@ -23,6 +23,7 @@ import (
 //
 // A check without a result counts as a success, and keeps this node from taking the duty. So a restart of the active node moves
 // nothing, and a node that starts neither gets the duty too early nor loses it to a worse one that was faster.
+// A check that cannot verify a certificate may never have a result, so it keeps no node from the duty.
 
 // ranks has the results of the rank checks.
 type ranks struct {
@@ -36,6 +37,8 @@ type rankResult struct {
 	health failover.Health
 	err    string    // of the latest failure
 	since  time.Time // of the health
+	// unverified is why the latest run could not verify a certificate, or "".
+	unverified string
 }
 
 // runRankChecks runs the checks until ctx is done. They begin again when a reload changes one of them.
@@ -79,8 +82,11 @@ func (x *Duty) rankDriver(i int, c config.RankCheck) *failover.HealthDriver {
 		Shell: failover.Shell{Log: x.Log, Act: func(failover.Transition, string) {}},
 		Check: func(ctx context.Context) error {
 			err := probe(ctx)
+			if !errors.Is(ctx.Err(), context.Canceled) {
+				x.noteUnverified(i, unverifiedText(err))
+			}
 			if errors.Is(err, check.ErrUnknown) {
-				return failover.Unknown{Err: err}
+				return failover.Unknown{Err: err, Unverified: errors.Is(err, check.ErrUnverified)}
 			}
 			x.ranks.mu.Lock()
 			defer x.ranks.mu.Unlock()
@@ -97,6 +103,24 @@ func (x *Duty) rankDriver(i int, c config.RankCheck) *failover.HealthDriver {
 			})
 		},
 	})
+}
+
+// unverifiedText returns the error of a check that cannot verify a certificate, and "" for any other result.
+func unverifiedText(err error) string {
+	if errors.Is(err, check.ErrUnverified) {
+		return err.Error()
+	}
+	return ""
+}
+
+// noteUnverified sets that field of a result.
+func (x *Duty) noteUnverified(i int, why string) {
+	x.ranks.mu.Lock()
+	defer x.ranks.mu.Unlock()
+	if i < len(x.ranks.results) && x.ranks.results[i].unverified != why { // a reload may have removed the check
+		x.ranks.results[i].unverified = why
+		x.driver.Wake()
+	}
 }
 
 // changeRank changes the results, and publishes the rank.
@@ -122,13 +146,14 @@ func (x *Duty) rankObstacle() string {
 	}
 	x.ranks.mu.Lock()
 	defer x.ranks.mu.Unlock()
-	if len(x.ranks.results) != checks || slices.ContainsFunc(x.ranks.results, func(r rankResult) bool { return r.health == failover.HealthUnknown }) {
+	isAwaited := func(r rankResult) bool { return r.health == failover.HealthUnknown && r.unverified == "" }
+	if len(x.ranks.results) != checks || slices.ContainsFunc(x.ranks.results, isAwaited) {
 		return "a rank check has no result yet"
 	}
 	return ""
 }
 
-// rankProblems returns the first rank check that fails, and a host because of which ranks do not count.
+// rankProblems returns the first rank check that fails, the first that is unverified, and a host because of which ranks do not count.
 func (x *Duty) rankProblems() (all []problem.Problem) {
 	if x.cfg.Load().Rank == 0 {
 		return nil
@@ -145,6 +170,9 @@ func (x *Duty) rankProblems() (all []problem.Problem) {
 	defer x.ranks.mu.Unlock()
 	if i := slices.IndexFunc(x.ranks.results, func(r rankResult) bool { return r.health == failover.Unhealthy }); i >= 0 {
 		all = append(all, row.With(problem.AliasDetail{Alias: x.name, Detail: x.ranks.results[i].err, Since: x.ranks.results[i].since}))
+	}
+	if i := slices.IndexFunc(x.ranks.results, func(r rankResult) bool { return r.unverified != "" }); i >= 0 {
+		all = append(all, problem.CheckUnverified.With(problem.AliasDetail{Alias: x.name, Detail: x.ranks.results[i].unverified}))
 	}
 	return all
 }

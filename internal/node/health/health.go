@@ -50,12 +50,13 @@ type Checks struct {
 
 type healthCheck struct {
 	*failover.HealthDriver
-	cfg         atomic.Pointer[config.HealthCheck] // the present one
-	push        atomic.Pointer[check.Push]         // takes the reports of applications; nil: it has a probe
-	last        atomic.Pointer[control.CheckResult]
-	good        atomic.Pointer[time.Time] // when the last successful one began, or the daemon resumed as healthy
-	failed      atomic.Pointer[failedAt]  // the error of the last one, if it has an address
-	isUnhealthy atomic.Bool
+	cfg          atomic.Pointer[config.HealthCheck] // the present one
+	push         atomic.Pointer[check.Push]         // takes the reports of applications; nil: it has a probe
+	last         atomic.Pointer[control.CheckResult]
+	good         atomic.Pointer[time.Time] // when the last successful one began, or the daemon resumed as healthy
+	failed       atomic.Pointer[failedAt]  // the error of the last one, if it has an address
+	isUnhealthy  atomic.Bool
+	isUnverified atomic.Bool // the last one could not verify a certificate
 }
 
 // Run runs the checks until ctx is done.

@@ -22,9 +22,14 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 				all = append(all, problem.RenewalUnused.With(problem.AliasDetail{Alias: h.Name, Detail: err.Error()}))
 			}
 		}
+		running := c.Get(h.Name)
+		isUnverified := running != nil && running.isUnverified.Load()
+		if isUnverified {
+			all = append(all, problem.CheckUnverified.With(problem.AliasDetail{Alias: h.Name, Detail: c.Last(h.Name).Error}))
+		}
 		switch health, _, _ := c.Records.Service(h.Name); {
 		case health != failover.Unhealthy:
-			if last := c.Last(h.Name); last.Result == "unknown" {
+			if last := c.Last(h.Name); last.Result == "unknown" && !isUnverified {
 				all = append(all, problem.CheckUnsure.With(problem.AliasDetail{Alias: h.Name, Detail: last.Error}))
 			}
 		case h.Rule.Follows:

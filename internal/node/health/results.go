@@ -15,6 +15,7 @@ import (
 // probe returns the probe of a check, which records its results. With ttl, it waits for the reports of applications.
 func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 	h.last.Store(nil)
+	h.isUnverified.Store(false)
 	var push *check.Push
 	var probe check.Probe
 	if cfg.TTL > 0 {
@@ -37,6 +38,7 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		result := resultOf(cfg.Name, begin, took, err)
 		failed, _ := errors.AsType[*failedAt](err)
 		closedBefore, before := h.failed.Swap(failed).closedPort(), h.last.Swap(&result)
+		h.isUnverified.Store(errors.Is(err, check.ErrUnverified))
 		passedBefore := before != nil && before.Succeeded()
 		// An application that reports a failure has worked until now.
 		// So has a service that a file takes out, until its host is unhealthy.
@@ -47,7 +49,7 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 			c.Turned.Set()
 		}
 		if errors.Is(err, check.ErrUnknown) {
-			return failover.Unknown{Err: err}
+			return failover.Unknown{Err: err, Unverified: h.isUnverified.Load()}
 		}
 		return err
 	}
@@ -117,6 +119,7 @@ func (c *Checks) All(cfg *config.Config) []control.Check {
 const overtime = 50 * time.Millisecond
 
 // Try tests a service once. It uses a probe of its own, so the check's schedule, results and record do not change.
+// The result has what the server has sent, so it is only for the caller on this host.
 func (c *Checks) Try(ctx context.Context, name string) (control.CheckResult, error) {
 	h := c.Get(name)
 	if h == nil {
@@ -128,7 +131,7 @@ func (c *Checks) Try(ctx context.Context, name string) (control.CheckResult, err
 	}
 	probe := c.Probe(cfg)
 	begin := time.Now()
-	pctx, cancel := context.WithTimeout(ctx, cfg.Rule.Timeout)
+	pctx, cancel := context.WithTimeout(check.WithAnswers(ctx), cfg.Rule.Timeout)
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- probe(pctx) }()

@@ -3,11 +3,17 @@ package health
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"murakumo/internal/check"
+	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/core/failover"
 )
@@ -39,6 +45,28 @@ func TestFullForLong(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestOnlyTryHasAnswers: the results that are published lack what a server has sent.
+func TestOnlyTryHasAnswers(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "customer-4711") }))
+	defer server.Close()
+	script, err := expr.Parse(fmt.Sprintf("http_match '/', 'fine', %d", server.Listener.Addr().(*net.TCPAddr).Port))
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg := config.HealthCheck{Name: "web", Script: script, Rule: failover.HealthRule{Timeout: time.Minute}}
+	c, h := new(Checks), new(healthCheck)
+	c.Probe = func(h config.HealthCheck) check.Probe { return check.Compile(h.Script) }
+	h.cfg.Store(&cfg)
+	c.Add("web", h)
+	published := c.probe(h, cfg)(t.Context())
+	if tried, err := c.Try(t.Context(), "web"); err != nil || !strings.Contains(tried.Error, "customer-4711") {
+		t.Errorf("mrkmctl check gets %+v, %v", tried, err)
+	}
+	if got := fmt.Sprint(published, c.Last("web")); !strings.Contains(got, "no match") || strings.Contains(got, "customer") {
+		t.Errorf("published: %s", got)
+	}
 }
 
 // A failure that an application reports begins with that report, and not with the one before.

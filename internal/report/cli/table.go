@@ -133,7 +133,7 @@ var table = []group{
 		{
 			word: "check", args: "NAME", takes: "json", run: runCheck,
 			summary: "run a health check of this host now",
-			detail:  "It changes nothing. The exit status is 0 if the service is healthy, else 1.",
+			detail:  "It changes nothing. Unlike the log, it shows what the server has answered. The exit status is 0 if the service is healthy, else 1.",
 			example: "check web",
 		}, {
 			word: "report", args: "NAME " + control.Good + "|" + control.Bad, run: report,

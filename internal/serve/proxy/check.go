@@ -102,6 +102,7 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 	// After a reload, one failure is still not enough.
 	known, healthy, against := s.pool.State(b).Proven, true, 0
 	failures := 0 // in a row
+	var lastFailure error
 	for {
 		began := time.Now()
 		pctx, cancel := context.WithTimeout(aimed, cfg.CheckTimeout)
@@ -110,6 +111,15 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 		switch {
 		case ctx.Err() != nil:
 			return
+		case errors.Is(err, check.ErrUnverified):
+			if s.pool.SetFull(b, err) {
+				s.log.Warn("the check of a proxy backend cannot verify its certificate; other backends go first", s.backendAttr(b), "error", err,
+					"problem", problem.BackendUnverified.Code)
+			}
+			// This result may never change, so a backend that was only unreachable must not wait for a better one.
+			if !healthy && !checkMayBeWrong(lastFailure) {
+				healthy, against = true, 0
+			}
 		case errors.Is(err, check.ErrUnknown):
 			if s.pool.SetFull(b, err) {
 				s.log.Warn("the check of a proxy backend cannot tell whether it works; other backends go first, and after a minute that counts as a failure", s.backendAttr(b), "error", err,
@@ -124,6 +134,9 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 			known = true
 		}
 		s.pool.NoteCheck(b, began, err)
+		if err != nil && !errors.Is(err, check.ErrUnknown) {
+			lastFailure = err
+		}
 		if failures++; err == nil {
 			failures = 0
 			s.pool.SetFull(b, nil)

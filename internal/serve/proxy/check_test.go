@@ -147,6 +147,48 @@ func TestFullBackends(t *testing.T) {
 	})
 }
 
+// TestUnverifiedBackends: a check that cannot verify certificates sends no client to a backup, and takes no backend out.
+func TestUnverifiedBackends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var result atomic.Pointer[error]
+		result.Store(&check.ErrUnverified)
+		backends := endpoints(1, 1)
+		backends[1].Backup = 1
+		cfg := config.Proxy{Name: "db", Check: new(expr.Script), CheckInterval: time.Second, CheckTimeout: time.Second}
+		s := newService(cfg, Options{Log: new(logtest.Log).Logger(), Probe: func(_ *expr.Script, at netip.AddrPort) func(context.Context) error {
+			if at == backends[1].Addr {
+				return func(context.Context) error { return nil }
+			}
+			return func(context.Context) error { return *result.Load() }
+		}}, nil)
+		s.pool.Update(backends)
+		s.checkBackends(t.Context(), &cfg)
+		for _, step := range []struct {
+			what   string
+			result error
+			want   int // the backend of a new client
+		}{
+			{"after a start", check.ErrUnverified, 0},
+			{"it stops", syscall.ECONNREFUSED, 1},
+			{"it is back", check.ErrUnverified, 0},
+			{"it is a replica", check.ErrReplica, 1},
+			{"it may still be one", check.ErrUnverified, 1},
+			{"it passes", nil, 0},
+		} {
+			result.Store(&step.result)
+			time.Sleep(2*time.Minute + time.Second/10)
+			if got := s.pool.Pick(netip.Addr{}, nil); got == nil || got.Addr != backends[step.want].Addr {
+				t.Errorf("%s: a client gets %+v", step.what, got)
+			}
+			found := s.backendProblems()
+			isReported := slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Code == problem.BackendUnverified.Code })
+			if step.result == check.ErrUnverified && !isReported || step.result == nil && isReported {
+				t.Errorf("%s: the problems are %v", step.what, found)
+			}
+		}
+	})
+}
+
 // TestRecoveringBackend: after one of the two checks that bring a backend back, its last failure is no longer the reason.
 func TestRecoveringBackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -453,8 +453,9 @@ type State struct {
 	// FullSince is since when it gets clients although its checks find no room there, or zero.
 	FullSince time.Time
 
-	failure error // the error that Why has in words
-	flaky   error // see [glitches.flaky]
+	failure    error // the error that Why has in words
+	flaky      error // see [glitches.flaky]
+	unverified error // why its check cannot verify its certificate, or nil
 
 	awaitedSince time.Time // see [Backend.awaitedSince]
 }
@@ -465,6 +466,9 @@ func (p *Pool) State(b *Backend) State {
 	defer p.mu.Unlock()
 	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
 	s.flaky, s.awaitedSince = b.glitches.flaky(), b.awaitedSince()
+	if errors.Is(b.full, check.ErrUnverified) {
+		s.unverified = b.full
+	}
 	switch {
 	case b.gone:
 		s.Status = "gone"

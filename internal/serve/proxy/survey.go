@@ -31,6 +31,7 @@ func (s *service) backendProblems() []problem.Problem {
 		v.addBackend(b, state, unresolved[state.Name].why)
 		v.addFlaky(b, state)
 		v.addAwaited(b, state)
+		v.addUnverified(b, state)
 		v.servesAtTimes = v.servesAtTimes || hasJustServed && state.Eligible
 	}
 	for _, b := range v.cfg.Backends {
@@ -38,7 +39,7 @@ func (s *service) backendProblems() []problem.Problem {
 			v.addUnresolved(b, lookup)
 		}
 	}
-	return slices.Concat(v.allFull(), v.problems(s.pool.OutSince()), v.flaky, v.awaited)
+	return slices.Concat(v.allFull(), v.problems(s.pool.OutSince()), v.flaky, v.awaited, v.unverified)
 }
 
 // survey collects what one look at the backends of a listener finds.
@@ -58,6 +59,8 @@ type survey struct {
 	absent []absence
 	// flaky has a problem for each backend whose check fails now and then, and awaited for each that keeps clients waiting.
 	flaky, awaited []problem.Problem
+	// unverified has a problem for each backend whose certificate the check cannot verify.
+	unverified []problem.Problem
 }
 
 // absence is why a backend gets no clients.
@@ -150,6 +153,16 @@ func (v *survey) addFlaky(b *Backend, state State) {
 	}
 	v.flaky = append(v.flaky, problem.BackendFlaky.With(problem.Backend{
 		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.flaky.Error(),
+	}))
+}
+
+// addUnverified adds a backend whose certificate the check cannot verify.
+func (v *survey) addUnverified(b *Backend, state State) {
+	if state.unverified == nil {
+		return
+	}
+	v.unverified = append(v.unverified, problem.BackendUnverified.With(problem.Backend{
+		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), Backend: b.Addr.String(), Peer: b.Addr.Addr(), Detail: state.unverified.Error(),
 	}))
 }
 

@@ -149,6 +149,7 @@ type Host struct {
 	running        *process
 	ended          error // the error of a daemon that ended by itself
 	takenOut       bool  // see TakeOut
+	distrusts      bool  // see Distrust
 	// unplugged is since when its network link is down, unreachable that of the VIP only; zero: it is up.
 	unplugged, unreachable time.Time
 	stalled                time.Time // until when its daemon stands still
@@ -354,6 +355,9 @@ func (h *Host) boot() *process {
 				if h.broken {
 					return errors.New("the service does not answer")
 				}
+				if h.distrusts {
+					return check.ErrUnverified
+				}
 				if h.takenOut {
 					return check.ErrTakenOut
 				}
@@ -494,6 +498,13 @@ func (h *Host) TakeOut() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.takenOut = true
+}
+
+// Distrust keeps the host's checks from verifying the certificate of a service that works.
+func (h *Host) Distrust() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.distrusts = true
 }
 
 // Works reports whether the host's service works.

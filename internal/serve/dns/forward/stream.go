@@ -2,6 +2,7 @@ package forward
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -281,7 +282,7 @@ func (u *upstream) connect(ctx context.Context, roots *x509.CertPool) (net.Conn,
 		return conn, err
 	}
 	t := tls.Client(conn, &tls.Config{
-		ServerName: u.Name, RootCAs: roots, InsecureSkipVerify: u.Name == "",
+		ServerName: cmp.Or(u.Name, u.Addr.Addr().WithZone("").String()), RootCAs: roots, InsecureSkipVerify: u.Insecure,
 		MinVersion: tls.VersionTLS12, ClientSessionCache: u.sessions, // RFC 8310 §9
 	})
 	if err := t.HandshakeContext(ctx); err != nil {

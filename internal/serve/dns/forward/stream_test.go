@@ -138,28 +138,30 @@ func TestTLSReconnects(t *testing.T) {
 	}
 }
 
-// TestTLSCertificate: if the configuration has a name, the certificate must be valid for it. Otherwise the upstream
-// gets no query. Without a name, any certificate will do.
+// TestTLSCertificate: the certificate must be valid for the name in the configuration, or else for the address.
+// Otherwise the upstream gets no query.
 func TestTLSCertificate(t *testing.T) {
 	for _, tt := range []struct {
-		name    string
-		trusted bool
-		want    int
-		log     string
+		name              string
+		trusted, insecure bool
+		want              int
+		log               string
 	}{
-		{"dns.example", true, dns.RcodeSuccess, ""},
-		{"other.example", true, dns.RcodeServerFailure, "certificate is valid for dns.example, not other.example"},
-		{"dns.example", false, dns.RcodeServerFailure, "certificate signed by unknown authority"},
-		{"", false, dns.RcodeSuccess, ""},
+		{"dns.example", true, false, dns.RcodeSuccess, ""},
+		{"other.example", true, false, dns.RcodeServerFailure, "certificate is valid for dns.example, not other.example"},
+		{"dns.example", false, false, dns.RcodeServerFailure, "certificate signed by unknown authority"},
+		{"", true, false, dns.RcodeSuccess, ""},
+		{"", false, false, dns.RcodeServerFailure, "certificate signed by unknown authority"},
+		{"", false, true, dns.RcodeSuccess, ""},
 	} {
-		t.Run(fmt.Sprintf("%s %v", tt.name, tt.trusted), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s %v %v", tt.name, tt.trusted, tt.insecure), func(t *testing.T) {
 			var conns, queries atomic.Int32
 			addr, roots := serveTLS(t, 0, &conns, func(w dns.ResponseWriter, r *dns.Msg) {
 				queries.Add(1)
 				dnstest.AnswerA(w, r, "192.0.2.1")
 			})
 			var log logtest.Log
-			s := newServer(false, log.Logger(), config.Resolver{Addr: addr, TLS: true, Name: tt.name})
+			s := newServer(false, log.Logger(), config.Resolver{Addr: addr, TLS: true, Name: tt.name, Insecure: tt.insecure})
 			if s.roots = x509.NewCertPool(); tt.trusted {
 				s.roots = roots
 			}

@@ -86,7 +86,7 @@ func unbound(t *testing.T) (plain, secure netip.AddrPort, roots *x509.CertPool) 
 // the spelling is the client's.
 func TestUnbound(t *testing.T) {
 	plain, secure, roots := unbound(t)
-	for _, resolver := range []config.Resolver{{Addr: plain}, {Addr: secure, TLS: true}, {Addr: secure, TLS: true, Name: "dns.example"}} {
+	for _, resolver := range []config.Resolver{{Addr: plain}, {Addr: secure, TLS: true, Insecure: true}, {Addr: secure, TLS: true, Name: "dns.example"}} {
 		for _, cached := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%v cached %v", resolver, cached), func(t *testing.T) {
 				s := newServer(cached, discard, resolver)
