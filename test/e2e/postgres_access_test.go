@@ -73,6 +73,6 @@ func TestPostgresAccess(t *testing.T) {
 
 	t.Log("that host admits more clients on purpose")
 	settled(t, hosts)
-	third.sh(t, "sed -i 's/main}/main, may-differ: pg_hba.conf}/' /etc/murakumo.yml; systemctl reload murakumo")
+	third.sh(t, "sed -i 's/auth-key}/auth-key, may-differ: pg_hba.conf}/' /etc/murakumo.yml; systemctl reload murakumo")
 	first.awaitDoctor(t)
 }
