@@ -97,7 +97,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 		},
 	}
 	quick := opts
-	quick.RunInit = false
+	quick.RunInit, quick.AcceptMisread = false, true // it looks for what would stop the next start
 	s.examine = func() error {
 		if settle(ctx, path) != nil {
 			return nil // somebody is writing it

@@ -84,7 +84,7 @@ func readParts(path string) (all []setup.File, err error) {
 // left it, and the file may have mistakes or be gone.
 func running(ctx context.Context, path string) *config.Config {
 	socket := config.DefaultSocket()
-	if file, err := config.Load(path, config.Options{}); err == nil {
+	if file, err := config.Load(path, config.Options{AcceptMisread: true}); err == nil {
 		socket = file.Socket
 	} else if path != defaultConfig {
 		return nil // the default socket may be that of another daemon
@@ -93,7 +93,7 @@ func running(ctx context.Context, path string) *config.Config {
 	if err != nil {
 		return nil
 	}
-	cfg, _ := config.Parse("running configuration", text, config.Options{})
+	cfg, _ := config.Parse("running configuration", text, config.Options{AcceptMisread: true})
 	return cfg
 }
 

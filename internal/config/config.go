@@ -59,6 +59,7 @@ type Config struct {
 	// others can read. Each begins with its place.
 	Warnings []string
 	ignored  string
+	misread  string
 	// selfChecked belongs to one of the warnings, see SelfChecked.
 	selfChecked string
 }
@@ -66,6 +67,9 @@ type Config struct {
 // Ignored returns the warnings about settings that have no effect, for readers that may not read
 // the file. It returns "" if there are none.
 func (c *Config) Ignored() string { return c.ignored }
+
+// Misread returns in the same way the values that do not do what they seem to. Only a start accepts them.
+func (c *Config) Misread() string { return c.misread }
 
 // DNS has the settings of the DNS server.
 type DNS struct {

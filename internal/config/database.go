@@ -108,7 +108,7 @@ func replicaKeys(synchronous string) []key[Database] {
 			"With `false`, this host never becomes the primary by itself, only with `mrkmctl promote`. Hosts can differ. Not for Redis or a program."},
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
-		{"key", databaseKeys, "", AtReload,
+		{"key", databaseKeys.protects(), "", AtReload,
 			"A [secret that only the data hosts have](database-key.md). A new database needs it. With the word `auth-key`, each host of the cluster can copy the data. " +
 				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one."},
 	}

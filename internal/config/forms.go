@@ -227,9 +227,6 @@ var regexpList = form[[]*regexp.Regexp]{
 var prefixList = form[[]netip.Prefix]{
 	read: func(l *loader, v tree.Value, into *[]netip.Prefix) {
 		*into = []netip.Prefix{}
-		if v.Kind == tree.Scalar && v.IsBlank() && v.Key != "allow-transfer" {
-			l.Warning(v.Place, v.Key, "is empty, which means no client at all: remove the key to use its default, or write [] if no client is meant")
-		}
 		l.prefixes(v, into)
 	},
 	print: func(from *[]netip.Prefix) *tree.Node {

@@ -40,9 +40,10 @@ type form[T any] struct {
 	// values describes the possible values in the reference, such as 1…65535.
 	values string
 	// keep copies the value, for settings that a reload does not change.
-	keep  func(to, from *T)
-	needs need
-	isOld bool // see old
+	keep       func(to, from *T)
+	needs      need
+	isOld      bool // see old
+	needsValue bool // see protects
 }
 
 // need is what else a mapping must have for a key to have an effect: another key, or one of several.
@@ -71,6 +72,8 @@ func of[T, V any](field func(*T) *V, f form[V]) form[T] {
 		schema: f.schema,
 		values: f.values,
 		keep:   func(to, from *T) { *field(to) = *field(from) },
+
+		needsValue: f.needsValue,
 	}
 }
 
@@ -160,6 +163,8 @@ func readKeys[T any](l *loader, v tree.Value, keys []key[T], into *T) map[string
 			if v.Kind != tree.Broken {
 				keys[i].form.read(l, v, into)
 			}
+		case keys[i].form.needsValue:
+			l.emptyKey(v)
 		}
 	})
 	at := v.KeyAt

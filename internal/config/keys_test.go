@@ -269,7 +269,7 @@ func TestKeys(t *testing.T) {
 				wantProblem(t, "out of range", key, fileWith(key, c.outOfRange), c.reason)
 			}
 			wantProblem(t, "wrong type", key, fileWith(key, c.wrongType), "expected")
-			// A key without a value is the same as no key.
+			// A key without a value is the same as no key, but see TestMisread.
 			if none := outcome(Parse("f", []byte(fileWith(key, "")), testOptions())); strings.Contains(none, "expected") &&
 				!strings.Contains(none, "missing") {
 				t.Errorf("null: got:\n%s", none)

@@ -58,6 +58,8 @@ type Options struct {
 	// Starting reports that a daemon starts with this configuration. What fails only later, such as a hook that the
 	// kernel cannot start, is a warning then: the rest of the host has to work. Otherwise it is a mistake.
 	Starting bool
+	// AcceptMisread makes warnings of the values that a start only reports, as Starting and Running do: see [Config.Misread].
+	AcceptMisread bool
 	// Running reports that a node runs with this configuration. It does not become invalid when a file that it names is
 	// gone: that is a warning. Secrets are those that the node read from files, by path.
 	Running bool
@@ -214,5 +216,6 @@ func (l *loader) load(src *tree.Source, mode fs.FileMode) (*Config, error) {
 		return nil, err
 	}
 	l.cfg.Warnings, l.cfg.ignored = l.Warnings(), l.Ignored()
+	l.cfg.misread = l.Misreadings()
 	return l.cfg, nil
 }

@@ -28,7 +28,7 @@ func Schema() []byte {
 	return w.Bytes()
 }
 
-// object describes a mapping with these keys. A key that is not required can be without a value.
+// object describes a mapping with these keys. Most keys can be without a value.
 func object[T any](keys []key[T]) schema.Schema {
 	properties := schema.Schema{}
 	var needed []string
@@ -36,7 +36,11 @@ func object[T any](keys []key[T]) schema.Schema {
 		if k.def == required {
 			needed = append(needed, k.name)
 		}
-		s := schema.OrNull(k.form.schema()).With("description", strings.ReplaceAll(k.doc, "`", ""))
+		s := k.form.schema()
+		if !k.form.needsValue {
+			s = schema.OrNull(s)
+		}
+		s = s.With("description", strings.ReplaceAll(k.doc, "`", ""))
 		if k.def != "" && k.def != required {
 			var def any = k.def
 			if json.Valid([]byte(k.def)) { // a number or a truth value

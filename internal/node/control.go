@@ -67,6 +67,9 @@ func (c *Core) configProblems() (all []problem.Problem) {
 	if why := cmp.Or(c.Refused(), doubted); why != "" {
 		all = append(all, problem.FileRefused.With(problem.Detail{Detail: why}))
 	}
+	if misread := c.config().Misread(); misread != "" {
+		all = append(all, problem.ValueMisread.With(problem.Detail{Detail: misread}))
+	}
 	if ignored := c.config().Ignored(); ignored != "" {
 		all = append(all, problem.SettingIgnored.With(problem.Detail{Detail: ignored}))
 	}

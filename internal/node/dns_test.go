@@ -142,7 +142,7 @@ func TestDNSPortAfterAll(t *testing.T) {
 	n, stop := h.startDaemon()
 	server.Close()
 	check := h.check
-	h.check = "true"
+	h.check = "file_check /dev/null"
 	h.reload(n)
 	problemtest.Await(t, n.DNSProblems)
 	h.check = check
@@ -155,7 +155,7 @@ func TestDNSPortAfterAll(t *testing.T) {
 func TestDNSPortIsCheckedLater(t *testing.T) {
 	h := newDNSHost(t)
 	check := h.check
-	h.check = "true"
+	h.check = "file_check /dev/null"
 	server := h.startServer("udp", h.address)
 	n, _ := h.startDaemon()
 	problemtest.Want(t, n.DNSProblems, "no-dns address already in use")
@@ -173,7 +173,7 @@ func TestDNSPortIsTaken(t *testing.T) {
 			h := newDNSHost(t)
 			at := h.address
 			if name == "no check of the port" {
-				h.check = "true"
+				h.check = "file_check /dev/null"
 			} else {
 				at = needs.Loopback()
 				h.bind += ", " + at

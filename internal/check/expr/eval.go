@@ -51,6 +51,13 @@ func (s *Script) Eval(ctx context.Context, run func(ctx context.Context, c Call)
 	return unknown
 }
 
+// IsConstant reports whether the script has neither a check nor a program, so that its result never changes.
+func (s *Script) IsConstant() bool {
+	isConstant := true
+	s.each(func(Call) { isConstant = false })
+	return isConstant
+}
+
 // endsWithMarker reports whether the last line is `not file_check`, and an earlier one tests something else.
 func (s *Script) endsWithMarker() bool {
 	isTest := func(n node) bool {

@@ -150,6 +150,7 @@ type Report struct {
 	problems []found
 	warnings []found
 	ignored  []found // these are warnings, too
+	misread  []found // and these
 	seen     map[Problem]bool
 }
 
@@ -171,10 +172,22 @@ func (r *Report) Warning(at Place, key, format string, args ...any) {
 // Ignore adds the warning that a part of the sources has no effect. It depends only on the sources,
 // so it holds for as long as they are in use.
 func (r *Report) Ignore(at Place, key, format string, args ...any) {
+	r.warnAndList(&r.ignored, at, key, format, args)
+}
+
+// Misread adds the warning that a value does not do what it seems to.
+func (r *Report) Misread(at Place, key, format string, args ...any) {
+	r.warnAndList(&r.misread, at, key, format, args)
+}
+
+func (r *Report) warnAndList(list *[]found, at Place, key, format string, args []any) {
 	before := len(r.warnings)
 	r.note(&r.warnings, at, key, format, args)
-	r.ignored = append(r.ignored, r.warnings[before:]...)
+	*list = append(*list, r.warnings[before:]...)
 }
+
+// Misreadings returns the warnings of Misread as [Errors.Public] does, "" if there are none.
+func (r *Report) Misreadings() string { return Errors(sorted(r.misread)).Public() }
 
 // Ignored returns the warnings of Ignore as [Errors.Public] does, "" if there are none.
 func (r *Report) Ignored() string { return Errors(sorted(r.ignored)).Public() }

@@ -158,6 +158,11 @@ var (
 		Title: "the hosts file {path} on {host} has mistakes", Reason: "{count} in all, the first in line {line}",
 		Remedy: "These names do not resolve. Correct the file; the daemon reads it again by itself. To see the mistakes, run there: mrkmctl configtest",
 	})
+	ValueMisread = Define[Detail](Row{
+		Code: "value-misread", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
+		Title: "a value in the configuration of {host} does not do what it seems to", Reason: "{detail}",
+		Remedy: "Correct it, then run there: mrkmctl configtest && systemctl reload murakumo. Until then, the daemon starts with this file, but refuses to reload it.",
+	})
 	SettingIgnored = Define[Detail](Row{
 		Code: "setting-ignored", Kind: KindConfiguration, Severity: Info, Spread: Shared,
 		Title: "{host} ignores a part of its configuration", Reason: "{detail}",
