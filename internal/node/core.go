@@ -76,7 +76,7 @@ type Env struct {
 	Started started.Store
 	// NewServer makes the server of a database; nil: the driver of its product.
 	NewServer duty.ServerFactory
-	// WriteFile replaces the state file; nil: on the real disk, durably. Only starting and stopping wait
+	// WriteFile replaces the state file; nil: on the real disk, durably. Only starting, stopping and orders wait
 	// for it, for a few seconds at most.
 	WriteFile func(path string, data []byte) error
 	// Previous is the previous node on this host; nil: it handed over nothing. Only a whole Node uses it.
@@ -144,11 +144,12 @@ func (c *Core) publish(cfg *config.Config, env Env) (kept state.Kept, id lease.I
 	self := cfg.Host.Addrs[0]
 	c.state = state.Open(filepath.Join(cfg.WorkingDir, "lib", "murakumo"), self, c.log)
 	if env.WriteFile != nil {
-		c.state.Replace = env.WriteFile
+		c.state.Store, c.state.Replace = env.WriteFile, env.WriteFile
 	}
 	if c.journal = env.Journal; c.journal == nil {
 		c.journal = journal.New(journal.Options{Path: journal.PathIn(cfg.WorkingDir), Log: c.log, Replace: state.Replace})
 	}
+	c.makeRoom(cfg)
 	kept = c.state.TakeKept(cfg.Gossip.NodeLifetime)
 	// A forged set may have driven an earlier release to a version that peers do not accept. A day below their limit
 	// is above all that they hold, even if their clocks are behind.
@@ -169,6 +170,11 @@ func (c *Core) publish(cfg *config.Config, env Env) (kept state.Kept, id lease.I
 		err = fmt.Errorf("this node's own records: %w", err)
 	}
 	return kept, id, err
+}
+
+// makeRoom reserves room on the disk for the state of all that a configuration has.
+func (c *Core) makeRoom(cfg *config.Config) {
+	c.state.MakeRoom(len(cfg.Duties) + len(cfg.HealthChecks) + len(cfg.ActivityChecks))
 }
 
 // NewCore builds the parts from the configuration. Nothing runs yet, but the table has the node's own

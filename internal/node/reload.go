@@ -144,6 +144,7 @@ func (c *Core) take(file *config.Config) error {
 		return err
 	}
 	c.cfg.Store(next)
+	c.makeRoom(next)
 	for _, commit := range commits {
 		commit()
 	}

@@ -77,18 +77,12 @@ func (s *File) holdsOf(kinds ...cause.Order) iter.Seq2[string, Hold] {
 	}
 }
 
-// SetHold holds an alias on this node, or all ("").
-func (s *File) SetHold(alias string, h Hold) {
-	h.Since = time.Now()
-	s.changeHolds(func(holds map[string]Hold) { holds[holdKey(h.Kind, alias)] = h })
-}
+// SetHold holds an alias on this node, or all (""), at once. A restart may undo that, so it is for the
+// short holds of a move, which must work with a broken disk. Other orders need [File.StoreHold].
+func (s *File) SetHold(alias string, h Hold) { s.changeHolds(setting(alias, h)) }
 
-// EndHold ends a hold of an alias. Without an alias, it ends all of that kind.
-func (s *File) EndHold(kind cause.Order, alias string) {
-	s.changeHolds(func(holds map[string]Hold) {
-		maps.DeleteFunc(holds, func(k string, h Hold) bool { return h.Kind == kind && (alias == "" || k == holdKey(kind, alias)) })
-	})
-}
+// EndHold ends a hold of an alias at once. Without an alias, it ends all of that kind. Orders need [File.StoreEnd].
+func (s *File) EndHold(kind cause.Order, alias string) { s.changeHolds(ending(kind, alias)) }
 
 // EndMove ends the hold of a move, unless it leads to another target.
 func (s *File) EndMove(alias string, target netip.Addr) {
@@ -99,17 +93,34 @@ func (s *File) EndMove(alias string, target netip.Addr) {
 	})
 }
 
-func (s *File) changeHolds(change func(holds map[string]Hold)) {
+// holdsChange changes holds by their keys.
+type holdsChange func(holds map[string]Hold)
+
+func setting(alias string, h Hold) holdsChange {
+	h.Since = time.Now()
+	return func(holds map[string]Hold) { holds[holdKey(h.Kind, alias)] = h }
+}
+
+func ending(kind cause.Order, alias string) holdsChange {
+	return func(holds map[string]Hold) {
+		maps.DeleteFunc(holds, func(k string, h Hold) bool { return h.Kind == kind && (alias == "" || k == holdKey(kind, alias)) })
+	}
+}
+
+func (s *File) changeHolds(change holdsChange) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	holds := maps.Clone(s.data.Holds) // the old one may be written just now
-	if holds == nil {
-		holds = map[string]Hold{}
-	}
+	s.data.Holds = changedHolds(s.data.Holds, change)
+	s.save()
+}
+
+// changedHolds returns a changed copy, without the holds that are over. Others may be reading the old ones.
+func changedHolds(old map[string]Hold, change holdsChange) map[string]Hold {
+	holds := map[string]Hold{}
+	maps.Copy(holds, old)
 	maps.DeleteFunc(holds, func(_ string, h Hold) bool { return h.isOver(time.Now()) })
 	change(holds)
-	s.data.Holds = holds
-	s.save()
+	return holds
 }
 
 // Names are aliases; "" stands for all.

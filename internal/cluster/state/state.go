@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -15,22 +14,23 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
 )
 
-// File is what has to outlive the process: one small JSON file. Callers change it in memory and never
-// wait for the disk; one goroutine writes the newest state. So after a crash the file can be a little old,
+// File is what has to outlive the process: one small JSON file. Callers change it in memory, and only the orders of
+// operators wait for the disk; one goroutine writes the newest state. So after a crash the file can be a little old,
 // and only the marks of databases depend on it: the next run skips transition numbers, the zone's serial is the time, and
-// peers, which hold our record set, correct its version. A full or read-only disk is logged once and stops nothing.
+// peers, which hold our record set, correct its version. The file has reserved room for a full disk. A write that
+// fails is logged once.
 type File struct {
 	Path string
-	// Replace writes a file; [Replace] if nothing else is set before the first change.
-	Replace func(path string, data []byte) error
-	log     *slog.Logger
+	// Store writes the state, and Replace other files. Both use the real disk if nothing else is set before the first change.
+	Store, Replace func(path string, data []byte) error
+	twins          twinFiles
+	log            *slog.Logger
 
 	// firstNumber is the transition number of a check that the file does not have.
 	firstNumber uint64
@@ -40,6 +40,7 @@ type File struct {
 	begun   bool          // writing is allowed
 	changed bool          // data is newer than what was written or is being written
 	written chan struct{} // closed when the writer has nothing left to write; nil while there is no writer
+	orders  []*order      // wait for the disk, and are not in data yet
 	failure error         // of the last write
 	resumed *Kept         // what the last run kept and this one continues with
 	serial  uint64        // the last one that was used, 0 for none
@@ -122,6 +123,7 @@ type stateData struct {
 // cannot be used.
 func Open(dir string, owner netip.Addr, log *slog.Logger) *File {
 	s := &File{Path: filepath.Join(dir, "state.json"), Replace: Replace, log: log}
+	s.Store = s.twins.write
 	b, err := os.ReadFile(s.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -161,6 +163,16 @@ func (s *File) Begin() {
 	s.save()
 	s.mu.Unlock()
 	s.wait(beginPatience)
+}
+
+// MakeRoom reserves room on the disk for the state of a number of services. It does not wait.
+func (s *File) MakeRoom(services int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if int64(services) > s.twins.services.Load() {
+		s.twins.services.Store(int64(services))
+		s.save()
+	}
 }
 
 // Version returns the highest version that the last run reserved.
@@ -279,15 +291,6 @@ func (s *File) IsWritten() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.begun && s.written == nil && !s.changed && s.failure == nil
-}
-
-// Flush waits a moment for that.
-func (s *File) Flush() (written bool) { return s.wait(beginPatience) && !s.isFailing() }
-
-func (s *File) isFailing() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.failure != nil
 }
 
 // TakeKept returns what the last run left to continue with. It is removed from the file,
@@ -429,20 +432,27 @@ func (s *File) write() {
 	defer s.mu.Unlock()
 	for s.changed {
 		s.changed = false
-		data, err := s.data.encode()
+		next, orders := s.data, slices.Clone(s.orders)
+		for _, o := range orders {
+			next.Holds = changedHolds(next.Holds, o.change)
+		}
+		data, err := next.encode()
 		failing := s.failure != nil
 		s.mu.Unlock()
 		if err == nil {
-			err = s.Replace(s.Path, data)
+			err = s.Store(s.Path, data)
 		}
 		if err != nil && !failing {
 			s.log.Error("cannot write the state; versions and transition numbers may repeat after a restart until a peer corrects them", "path", s.Path, "error", err,
 				"problem", problem.WorkingDir.Code)
 		}
+		s.mu.Lock()
+		s.failure = err
+		s.settle(orders, err)
+		s.mu.Unlock()
 		// While hundreds of aliases move, encoding must not take all the time: 20 ms for each 10 kB.
 		time.Sleep(time.Duration(len(data)/10_000) * 20 * time.Millisecond)
 		s.mu.Lock()
-		s.failure = err
 	}
 	close(s.written)
 	s.written = nil
@@ -481,29 +491,4 @@ func (s *File) wait(patience time.Duration) bool {
 	case <-time.After(patience):
 		return false
 	}
-}
-
-// Replace writes a file whole or not at all, and returns when it is durable. It writes through no link at the path.
-func Replace(path string, data []byte) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	next := path + ".new"
-	f, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|syscall.O_NOFOLLOW, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(next))
-	}
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("opening the folder to make the new name durable: %w", err)
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -46,8 +46,8 @@ func TestStateSurvives(t *testing.T) {
 		t.Errorf("peers %v", p)
 	}
 	entries, err := os.ReadDir(dir)
-	if err != nil || len(entries) != 1 {
-		t.Errorf("the folder holds %v, want state.json alone (%v)", entries, err)
+	if err != nil || len(entries) != 2 {
+		t.Errorf("the folder holds %v, want state.json and its spare (%v)", entries, err)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestStateAfterKill(t *testing.T) {
 	s.NoteHealth("web", 3)
 	s.NoteDuty("web", failover.Memory{Number: 7, Activated: 6})
 	s.wait(time.Minute)
-	s.Replace = func(string, []byte) error { return nil }       // the disk hangs from now on
+	s.Store = func(string, []byte) error { return nil }         // the disk hangs from now on
 	s.NoteHealth("web", 4)                                      // published, but not saved
 	s.NoteDuty("web", failover.Memory{Number: 8, Activated: 8}) // the same
 	s.NoteHealth("db", 1)
@@ -195,7 +195,7 @@ func TestStateDiskHangs(t *testing.T) {
 		dir := t.TempDir()
 		s := Open(dir, owner, slog.New(slog.DiscardHandler))
 		works := make(chan struct{})
-		s.Replace = func(path string, data []byte) error {
+		s.Store = func(path string, data []byte) error {
 			<-works
 			return Replace(path, data)
 		}

@@ -36,7 +36,7 @@ var (
 	WorkingDir = Define[Detail](Row{
 		Code: "working-dir", Kind: KindDaemon, Severity: Info,
 		Title: "the working directory of {host} cannot be written", Reason: "{detail}",
-		Remedy: "Free some space, or repair the disk. Until then, a restart of the daemon causes a failover of the services of this host.",
+		Remedy: "Free some space, or repair the disk. Until then, the history of this host is not saved. Its state has room reserved for a full disk. With another fault, drain, freeze and pause fail there, and a restart of the daemon causes a failover.",
 	})
 )
 

@@ -30,6 +30,12 @@ const idleTime = 4 * time.Second
 // moveTime bounds a planned move, apart from the time of its units. Afterwards every node may take over again.
 const moveTime = 30 * time.Second
 
+// How long an order waits for the disk. A request has to fail before its sender gives up.
+const (
+	drainPatience   = 5 * time.Second
+	requestPatience = callTimeout * 3 / 4
+)
+
 // holdArgs make a node hold an alias, or end that.
 type holdArgs struct {
 	// Nonce was chosen by that node and counts once, so a recorded request has no effect.
@@ -70,25 +76,43 @@ func (c *Commands) handleHold(ctx context.Context, from netip.Addr, r holdArgs) 
 	if !c.nonces.use(r.Nonce) {
 		return "the request came too late; try again"
 	}
+	r.Hold.Until, r.Hold.Target = endAfter(r.Seconds), r.Target
+	r.Hold.Withdrawn = nil // only a drain on this host names other aliases
+	isMove := r.Hold.Kind == cause.MoveOrder
+	if !isMove {
+		if err := c.storeHold(r); err != nil {
+			return err.Error()
+		}
+	}
 	if r.Note != "" {
 		c.Journal.Add(c.holdEntry(from, r))
 	}
+	if isMove {
+		c.holdForMove(ctx, r)
+	}
+	c.holdsChanged()
+	return ""
+}
+
+// storeHold carries out an order that has to outlast a restart.
+func (c *Commands) storeHold(r holdArgs) error {
+	if r.End {
+		return c.State.StoreEnd(r.Hold.Kind, r.Alias, requestPatience)
+	}
+	return c.State.StoreHold(r.Alias, r.Hold, requestPatience)
+}
+
+// holdForMove begins or ends the hold of a move. It waits for no disk: a move is how a service leaves a broken one.
+func (c *Commands) holdForMove(ctx context.Context, r holdArgs) {
 	switch {
 	case r.End && r.Target.IsValid():
 		c.awaitView(ctx, callTimeout, func(v *catalog.View) bool { return versionOf(v, r.Target) >= r.Version })
 		c.State.EndMove(r.Alias, r.Target) // another move may have begun meanwhile
 	case r.End:
-		c.State.EndHold(r.Hold.Kind, r.Alias)
+		c.State.EndHold(cause.MoveOrder, r.Alias)
 	default:
-		r.Hold.Until, r.Hold.Target = endAfter(r.Seconds), r.Target
-		r.Hold.Withdrawn = nil // only a drain on this host names other aliases
 		c.State.SetHold(r.Alias, r.Hold)
 	}
-	c.holdsChanged()
-	if r.Hold.Kind == cause.PauseOrder && !c.State.Flush() {
-		return "a restart of its daemon would undo the command, because it cannot write " + c.State.Path + " now"
-	}
-	return ""
 }
 
 // holdEntry returns the entry of the journal for a holdRequest.
@@ -174,8 +198,10 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return steps, err
 	case control.Undrain:
 		if !o.DryRun {
+			if err := c.State.StoreEnd(cause.DrainOrder, o.Alias, drainPatience); err != nil {
+				return nil, control.Errorf(control.Unavailable, "the drain goes on: %w. Repair the disk, and run this command again", err)
+			}
 			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of "+drainedPart(o), nil)
-			c.State.EndHold(cause.DrainOrder, o.Alias)
 			c.holdsChanged()
 		}
 		return []control.Step{{Alias: o.Alias, Text: "this host may become active again"}}, nil
@@ -291,8 +317,10 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 			_ = c.sendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}
 	}
+	if err := c.State.StoreHold(o.Alias, h, drainPatience); err != nil {
+		return nil, control.Errorf(control.Unavailable, "nothing was drained: %w. Repair the disk. mrkmctl move and systemctl stop murakumo work without it", err)
+	}
 	c.drained(ctx, o, string(cause.DrainOrder), "drained "+drainedPart(o)+details, h.Withdrawn)
-	c.State.SetHold(o.Alias, h)
 	c.holdsChanged()
 	for _, name := range h.Withdrawn {
 		if err := c.Duties.Release(ctx, name, failover.ReasonManual); err != nil {
@@ -425,7 +453,7 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 		}
 	}
 	if err != nil {
-		err = errors.Join(err, errors.New("the command has taken effect on the other hosts only; run it again when all respond"))
+		err = errors.Join(err, errors.New("the command has taken effect on the other hosts only; run it again when all respond and can write"))
 	}
 	return step, err
 }

@@ -66,6 +66,23 @@ func TestDrain(t *testing.T) {
 	})
 }
 
+// TestOrdersOnHangingDisk: an order that is not stored fails, and moves nothing. A move needs no disk.
+func TestOrdersOnHangingDisk(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h, next := c.Hosts[0], c.Hosts[1]
+		h.SlowDisk(20 * time.Second)
+		wantWords(t, order(t, h, control.Order{Action: "drain"}), "nothing was drained", "the disk is too slow")
+		wantWords(t, order(t, next, control.Order{Action: "freeze"}), "server-01: cannot store the order", "on the other hosts only")
+		c.Holds(time.Minute, "the drain has no effect", func() string { return c.Acts(h) })
+		wantMarked(t, c, "drained")
+		wantWords(t, order(t, next, control.Order{Action: "unfreeze"}), "!cannot store")
+		wantWords(t, order(t, h, control.Order{Action: "move", Alias: sim.Service}), "server-02 is active")
+		h.SlowDisk(0)
+		time.Sleep(time.Minute) // for the last slow write
+		return next
+	})
+}
+
 // wantMarked compares the names that the table of the last host marks as drained or frozen.
 func wantMarked(t *testing.T, c *sim.Cluster, mark string, want ...string) {
 	t.Helper()

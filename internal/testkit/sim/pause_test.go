@@ -69,7 +69,7 @@ func TestPauseOfDatabase(t *testing.T) {
 		time.Sleep(5 * time.Second)
 
 		two.SlowDisk(5 * time.Second)
-		want(do("pause"), "NOT PAUSED on all hosts, only on server-01, server-03", "server-02: a restart of its daemon would undo")
+		want(do("pause"), "NOT PAUSED on all hosts, only on server-01, server-03", "server-02: cannot store the order in ")
 		two.SlowDisk(0)
 		time.Sleep(10 * time.Second)
 		want(do("pause"), "paused on server-01, server-02, server-03:")
