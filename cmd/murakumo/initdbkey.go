@@ -108,7 +108,7 @@ func (c *commandLine) databaseKey(h *setup.Host, survey func() keyUse, std stdio
 // presentKey returns the key that a database has in the configuration at path: its file, the word auth-key, or "".
 // mayExist reports that the configuration has the database, or has a mistake that hides it.
 func presentKey(path, service string) (key string, mayExist bool, err error) {
-	now, err := config.Load(path, config.Options{})
+	now, err := config.Load(path, config.Options{AcceptMisread: true})
 	if err != nil { // a configuration with a mistake does not say, but the file that init writes does
 		file := setup.DatabaseKeyFile(path, service)
 		if _, err := os.Stat(file); err == nil {

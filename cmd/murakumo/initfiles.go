@@ -158,7 +158,7 @@ func flagOf(key string) string {
 // save writes the key, unless its file exists, and the files of the configuration at path, which have become next. It keeps those
 // that it replaces or removes.
 func save(path string, key setup.File, source string, plan setup.Plan, next *config.Config, std stdio) error {
-	before, _ := config.Load(path, config.Options{})
+	before, _ := config.Load(path, config.Options{AcceptMisread: true})
 	if source != keyExists {
 		if err := write(key); err != nil {
 			return err

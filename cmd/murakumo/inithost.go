@@ -53,7 +53,7 @@ func (c *commandLine) inspectHost(path string, old *config.Config, std stdio) (h
 // servesDNS reports whether the host has had DNS so far. Clients may depend on that, so --force keeps it.
 func servesDNS(path string, old *config.Config) bool {
 	if old == nil {
-		old, _ = config.Load(path, config.Options{})
+		old, _ = config.Load(path, config.Options{AcceptMisread: true})
 	}
 	return old != nil && old.Port != 0
 }

@@ -128,7 +128,7 @@ func (c *commandLine) firstVoters(ctx context.Context, h setup.Host, old *config
 	if !slices.Equal(votersOf(cfg), standIns) {
 		s.files = votersOf(cfg)
 	} else if s.daemon == nil { // an earlier init may have written them to a file that ends now
-		before, _ := config.Load(h.Config, config.Options{})
+		before, _ := config.Load(h.Config, config.Options{AcceptMisread: true})
 		s.daemon = votersOf(before)
 	}
 	from := "standard input"
