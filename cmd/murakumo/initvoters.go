@@ -22,9 +22,8 @@ type voterSources struct {
 	files   []netip.Addr // that init leaves as they are
 	cluster []netip.Addr // of the host that this one joins
 	daemon  []netip.Addr // that runs here
-	// join is that of --join, and earlier reports that the release there does not name its voters.
-	join    string
-	earlier bool
+	// join is that of --join.
+	join string
 	// unanswered is why that host has not said whether it has voters.
 	unanswered error
 }
@@ -53,14 +52,10 @@ func (s voterSources) choose(needed bool) (v chosenVoters, err error) {
 		v.all = s.daemon
 	case s.unanswered != nil:
 		return v, fmt.Errorf("nothing was changed, because the voters of %s are not known: %w. Run this again, or name them with --voters", s.join, s.unanswered)
-	case needed && s.earlier:
-		return v, fmt.Errorf("--voters is missing: %s runs an earlier release, which does not name its voters. mrkmctl --arbiter shows them there", s.join)
 	case needed && s.join != "":
 		return v, fmt.Errorf("%w. %s runs without voters: if it has just got some, restart its daemon first", errNoVoters, s.join)
 	case needed:
 		return v, fmt.Errorf("%w. If another host has them, use --join with its address", errNoVoters)
-	case s.earlier:
-		v.warning = s.join + " runs an earlier release, which does not name its voters: if mrkmctl --arbiter shows some there, run this again with --voters"
 	}
 	if s.unanswered != nil {
 		v.warning = fmt.Sprintf("the voters were not compared with those of %s: %v", s.join, s.unanswered)
@@ -89,14 +84,13 @@ func (c *commandLine) findVoters(ctx context.Context, h setup.Host, s voterSourc
 	if s.join = c.Init.Join; s.join != "" {
 		// A host that is alone by mistake would take the virtual IP from the cluster.
 		contact.InitialNodes = splitList(s.join)
-		var named bool
-		switch s.cluster, named, err = gossip.AskVoters(ctx, &contact); {
+		switch s.cluster, err = gossip.AskVoters(ctx, &contact); {
 		case errors.Is(err, gossip.ErrVotersUnknown):
 			s.unanswered = err
+		case errors.Is(err, gossip.ErrTooOld):
+			return v, fmt.Errorf("nothing was changed, because this host cannot join %s: %w", s.join, err)
 		case err != nil:
 			return v, fmt.Errorf("nothing was changed, because this host cannot join with the auth-key from %s: %w", keyFrom, err)
-		default:
-			s.earlier = !named
 		}
 	}
 	v, err = s.choose(h.Service.Database != "" || h.Service.Fence)

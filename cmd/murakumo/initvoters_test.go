@@ -25,11 +25,9 @@ func TestChooseVoters(t *testing.T) {
 		{"--force keeps them", voterSources{daemon: a}, true, addresses(a), ""},
 		{"a cluster without voters", voterSources{join: "x"}, false, "", ""},
 		{"a database there", voterSources{join: "x"}, true, "", "x runs without voters"},
-		{"an earlier release", voterSources{join: "x", earlier: true}, false, "", "run this again with --voters"},
-		{"a database there", voterSources{join: "x", earlier: true}, true, "", "--voters is missing: x runs an earlier release"},
 		{"no answer", voterSources{join: "x", unanswered: gossip.ErrVotersUnknown}, false, "", "nothing was changed, because the voters of x are not known"},
 		{"no answer, and the flag", voterSources{join: "x", unanswered: gossip.ErrVotersUnknown, flag: a}, true, addresses(a), "were not compared"},
-		{"with the flag", voterSources{join: "x", earlier: true, flag: a}, true, addresses(a), ""},
+		{"with the flag", voterSources{join: "x", flag: a}, true, addresses(a), ""},
 	} {
 		v, err := c.sources.choose(c.database)
 		var said strings.Builder

@@ -45,7 +45,7 @@ const faultsHeading = `
 
 A fault is the precise cause of a problem of a database. Its reason is part of the problem's reason. Its remedy, if it has one, replaces the problem's remedy.
 The code, the severity and the alert of the problem stay the same. [The API](api.md#get-v1problems) and the journal have the faults beside that code, and
-[the metrics](monitoring.md) have a series for each. A host with an earlier release reports no faults, and shows reason and remedy as one sentence.
+[the metrics](monitoring.md) have a series for each.
 
 | fault | meaning | reason | what to do |
 | --- | --- | --- | --- |

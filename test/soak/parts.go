@@ -31,7 +31,7 @@ var (
 	failoverTests = words("TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
 	followTests   = words("TestFollowPatroni TestFollowSentinel TestFollowGalera")
-	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases")
+	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases TestTooOldRelease")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestDatabaseKey TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
 		TestLongCopy TestOldCopies TestPrimaryOnFullDisk TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
@@ -141,7 +141,7 @@ var parts = []part{
 		steps: []step{{packages: words("./test/e2e/keepalived"), flags: words("-parallel 10")}},
 	},
 	{
-		name: "upgrades", summary: "the last release: what it offered, its behaviour, and upgrades under clients and writers, there and back",
+		name: "upgrades", summary: "the last release: what it offered, its behaviour, and upgrades under clients and writers, there and back; a host that is too old",
 		downloads: [][]string{releases},
 		steps: []step{
 			{packages: words("./internal/testkit/compat")},

@@ -49,9 +49,7 @@ type Arbiter struct {
 	voted  time.Time // when the voter of this host was last found to vote
 	asked  map[netip.Addr]asked
 	disks  map[netip.Addr]diskReport
-	// bundles has the daemons that read bundles, as their latest message says.
-	bundles map[netip.Addr]bool
-	read    map[string]remembered
+	read   map[string]remembered
 }
 
 type incoming struct {
@@ -72,7 +70,7 @@ func New(o Options) *Arbiter {
 	slices.SortFunc(o.Voters, netip.Addr.Compare)
 	return &Arbiter{
 		Options: o, client: rand.Uint64(), inbox: make(chan incoming, 256), requests: make(chan incoming, 256),
-		calls: map[uint64]chan<- answer{}, asked: map[netip.Addr]asked{}, bundles: map[netip.Addr]bool{},
+		calls: map[uint64]chan<- answer{}, asked: map[netip.Addr]asked{},
 		read:  map[string]remembered{},
 		disks: map[netip.Addr]diskReport{}, suspectDisk: wake.New(),
 	}
@@ -92,7 +90,6 @@ func (a *Arbiter) deliver(from netip.Addr, m message) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.asked, from)
-	a.bundles[from] = m.Bundles
 	switch parts := m.parts(); {
 	case parts[0].Request != nil:
 		offer(a.requests, incoming{from, m})
@@ -267,7 +264,7 @@ func (a *Arbiter) send(to netip.Addr, m message) {
 	}
 }
 
-// sendAll sends what is for other voters first. Requests and responses follow in their order, in bundles where they are understood.
+// sendAll sends what is for other voters first. Requests and responses follow in their order, in bundles.
 func (a *Arbiter) sendAll(packets []packet) {
 	type route struct {
 		to      netip.Addr
@@ -275,7 +272,7 @@ func (a *Arbiter) sendAll(packets []packet) {
 	}
 	bundles := map[route][]message{}
 	for _, p := range packets {
-		if r := (route{p.to, p.Arbiter}); (p.Request != nil || p.Response != nil) && a.readsBundles(p.to) {
+		if r := (route{p.to, p.Arbiter}); p.to.IsValid() && (p.Request != nil || p.Response != nil) {
 			bundles[r] = append(bundles[r], message{Request: p.Request, Response: p.Response})
 		} else {
 			a.send(p.to, p.message)
@@ -296,10 +293,4 @@ func (a *Arbiter) sendAll(packets []packet) {
 			a.Send(r.to, b)
 		}
 	}
-}
-
-func (a *Arbiter) readsBundles(host netip.Addr) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.bundles[host]
 }

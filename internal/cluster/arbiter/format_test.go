@@ -106,19 +106,6 @@ func TestLaterDatabase(t *testing.T) {
 	}
 }
 
-// The messages of the first release are understood whole, and the same ones are sent to it.
-func TestReleasedMessages(t *testing.T) {
-	for name, b := range compat.Direct(t, "arbiter-") {
-		if b[0] != 'a' {
-			t.Errorf("%s begins with %q", name, b[0])
-		}
-		m, err := unpack(b[1:])
-		if err != nil || !bytes.Equal(pack(m), b[1:]) {
-			t.Errorf("%s: got %s, in the release %s (%v)", name, pack(m), b[1:], err)
-		}
-	}
-}
-
 // A renamed field must not change what voters send or store.
 func TestExplicitJSON(t *testing.T) {
 	for _, of := range []reflect.Type{reflect.TypeFor[message](), reflect.TypeFor[table]()} {

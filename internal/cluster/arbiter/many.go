@@ -14,9 +14,8 @@ import (
 // The methods of Arbiter in this file read and swap many leases at once.
 
 const (
-	// maxOpen bounds the requests of one call that are under way. A voter of an earlier release gets maxSingle: each is a packet,
-	// and shares a queue of 256 with the messages of Raft.
-	maxOpen, maxSingle = 512, 32
+	// maxOpen bounds the requests of one call that are under way.
+	maxOpen = 512
 	// fetchWithin is how long a read waits for a voter that has just answered.
 	fetchWithin = 500 * time.Millisecond
 )
@@ -29,11 +28,7 @@ const (
 func (a *Arbiter) askAll(ctx context.Context, all []*request, voter netip.Addr, to []netip.Addr, report func(map[int]answer)) {
 	a.identify(all...)
 	for open := slices.Clone(all); len(open) > 0; {
-		size := maxSingle
-		if a.readsBundles(voter) {
-			size = maxOpen
-		}
-		window := open[:min(size, len(open))]
+		window := open[:min(maxOpen, len(open))]
 		others, last := window[:len(window)-1], window[len(window)-1]
 		answers, got := make(chan answer, len(window)), map[int]answer{}
 		place := func(number uint64) int { return int(number - all[0].Number) }

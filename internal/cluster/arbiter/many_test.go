@@ -23,9 +23,9 @@ type crowd struct {
 	seen  map[string]lease.Seen
 	nonce uint64
 
-	earlier, silent atomic.Bool  // what the voters are to that host
-	loseEach        atomic.Int64 // of its packets
-	sent            atomic.Int64
+	silent   atomic.Bool  // the voters, to that host
+	loseEach atomic.Int64 // of its packets
+	sent     atomic.Int64
 }
 
 func newCrowd(t *testing.T, leases int) *crowd {
@@ -40,12 +40,6 @@ func newCrowd(t *testing.T, leases int) *crowd {
 				if n, each := c.sent.Add(1), c.loseEach.Load(); c.silent.Load() || each > 0 && n%each == 0 {
 					return
 				}
-			}
-			if m, _ := unpack(b); c.earlier.Load() && (self == client || to == client) { // it neither reads nor writes these fields
-				if m.Bundle, m.Bundles = nil, false; m.Response != nil {
-					m.Response.Applied = 0
-				}
-				b = pack(m)
 			}
 			hosts[to].Receive(self, b)
 		}
@@ -130,21 +124,6 @@ func TestManyAtOnce(t *testing.T) {
 		defer cancel()
 		if n := c.packets(func() { c.Status(ctx) }); n > 12 {
 			t.Errorf("slow voters are asked %d times for all leases", n)
-		}
-	})
-}
-
-// The voters are replaced by an earlier release while a host takes them for present ones, and then they are upgraded again.
-func TestManyWithEarlierVoters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCrowd(t, 2*maxSingle+1)
-		c.works("at first")
-		c.earlier.Store(true)
-		c.works("with an earlier release")
-		c.works("with an earlier release, again")
-		c.earlier.Store(false)
-		if n := c.packets(func() { c.works("after the upgrade") }); n > 2*maxSingle {
-			t.Errorf("after the upgrade, it takes %d packets", n)
 		}
 	})
 }

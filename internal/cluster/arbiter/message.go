@@ -16,9 +16,10 @@ type message struct {
 	Greeting *greeting `json:"greeting,omitempty"`
 	Request  *request  `json:"request,omitempty"`
 	Response *response `json:"response,omitempty"`
-	// Bundle has many requests or responses. A daemon gets one only if its latest message had Bundles.
-	Bundle  []message `json:"bundle,omitempty"`
-	Bundles bool      `json:"bundles,omitempty"`
+	// Bundle has many requests or responses.
+	Bundle []message `json:"bundle,omitempty"`
+	// Bundles is always true. Without it, a host of 0.11 sends each request and response in a packet of its own.
+	Bundles bool `json:"bundles,omitempty"`
 }
 
 // greeting introduces a voter.
@@ -54,12 +55,12 @@ type response struct {
 	// Leader names the voter to ask instead. Then this is not an answer.
 	Leader netip.Addr `json:"leader,omitzero"`
 	Lease  Lease      `json:"lease,omitzero"`
-	// Applied is the entry of the log up to which a Read knows all changes. An earlier release does not tell.
+	// Applied is the entry of the log up to which a Read knows all changes.
 	Applied uint64      `json:"applied,omitempty"`
 	Swapped bool        `json:"swapped,omitempty"`
 	Voter   *VoterState `json:"voter,omitempty"`
 	Error   string      `json:"error,omitempty"`
-	// Unwritable reports that the voter could store no change now. An earlier release does not tell.
+	// Unwritable reports that the voter could store no change now.
 	Unwritable bool `json:"unwritable,omitempty"`
 }
 

@@ -61,15 +61,8 @@ func (p *Peers) Handles(d Declaration) bool {
 	return handled
 }
 
-// Forget removes the handler of a request, so that a test can play a host of an earlier release.
+// Forget removes the handler of a request, so that a test can play a host whose release lacks it.
 func (p *Peers) Forget(name string) { delete(p.handlers, name) }
-
-// ServesRequests reports whether a node serves requests at all. During an upgrade, its release may
-// be too old.
-func (p *Peers) ServesRequests(node netip.Addr) bool {
-	m, _ := p.view().Member(node)
-	return m.Set == nil || m.Set.AnswersRequests()
-}
 
 // Heard returns the nodes from which a request has come since a time. Of a relayed request, that is
 // the relay.

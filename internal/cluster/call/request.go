@@ -39,11 +39,9 @@ const (
 //
 // from is the host that sent the request, which can be this host:
 //
-//   - If the request came straight, from is the source address of its packet, with every release.
+//   - If the request came straight, from is the source address of its packet.
 //     That is the address of the node, unless NAT rewrites it or the machine lacks that address.
-//   - If the request was relayed, from is the source address that the relay saw. A relay of an
-//     earlier release does not pass it on, and from is then the relay. The release of the caller
-//     makes no difference.
+//   - If the request was relayed, from is the source address that the relay saw.
 //
 // The auth-key proves that a member wrote the request, but not which member: all have the same key,
 // and the encryption does not cover the source address. An attacker without the key can send a
@@ -51,8 +49,7 @@ const (
 // right, and the safety of data must not depend on it.
 type Handler[Args, Reply any] func(ctx context.Context, from netip.Addr, args Args) Reply
 
-// Nothing is the Args or the Reply of a request that needs none. It travels as true, because the
-// first releases ignore a request whose value is empty.
+// Nothing is the Args or the Reply of a request that needs none. It travels as true.
 type Nothing struct{}
 
 // MarshalJSON returns true.
@@ -143,20 +140,14 @@ func (r Request[Args, Reply]) AskUntil(ctx context.Context, p *Peers, to netip.A
 }
 
 // AskAll sends the request to several hosts at once. It returns the replies by host, when all have
-// come or ctx is done. A host that has not replied is missing. A host whose release serves no
-// requests is not asked, and has the zero Reply.
+// come or ctx is done. A host that has not replied is missing.
 func (r Request[Args, Reply]) AskAll(ctx context.Context, p *Peers, hosts []netip.Addr, args Args) map[netip.Addr]Reply {
 	replies := map[netip.Addr]Reply{}
 	var mu sync.Mutex // guards replies
 	var asking sync.WaitGroup
 	for _, host := range hosts {
 		asking.Go(func() {
-			var reply Reply
-			var err error
-			if p.ServesRequests(host) {
-				reply, err = r.Ask(ctx, p, host, args)
-			}
-			if err == nil {
+			if reply, err := r.Ask(ctx, p, host, args); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				replies[host] = reply

@@ -16,8 +16,6 @@ import (
 var (
 	third = netip.MustParseAddr("10.0.0.3")
 	dead  = netip.MustParseAddr("10.0.0.4")
-	// ancient has a release that serves no requests.
-	ancient = netip.MustParseAddr("10.0.0.5")
 
 	// The handlers of these two requests reply with the sender.
 	readRequest  = Declare[Nothing, netip.Addr]("read", Relayable)
@@ -42,7 +40,6 @@ func inChain(t *testing.T, test func(*testing.T, context.Context, *chain)) {
 		hosts := []netip.Addr{client, server, third}
 		for _, self := range hosts {
 			table := tableOf(t, self)
-			table.Merge(catalog.New(catalog.Options{Self: ancient, Version: 1}).View().Own())
 			for _, other := range hosts {
 				if other != self {
 					table.Merge(tableOf(t, other).View().Own())
@@ -68,8 +65,7 @@ func inChain(t *testing.T, test func(*testing.T, context.Context, *chain)) {
 	})
 }
 
-// tableOf returns the table of a host that has published a record. The digest of its record set then
-// shows that it serves requests.
+// tableOf returns the table of a host that has published a record.
 func tableOf(t *testing.T, host netip.Addr) *catalog.Catalog {
 	table := catalog.New(catalog.Options{Self: host})
 	table.Update(func(own *catalog.Edit) {
@@ -137,7 +133,7 @@ func TestOrderIsNotRelayed(t *testing.T) {
 
 func TestSenderOfMessage(t *testing.T) {
 	for _, c := range []struct{ what, request, want string }{
-		{"a relay of an earlier release names none", `{"read":true}`, `"10.0.0.1"`},
+		{"a request that comes straight names none", `{"read":true}`, `"10.0.0.1"`},
 		{"a relay names it", `{"from":"10.0.0.9","read":true}`, `"10.0.0.9"`},
 		{"a malformed one is skipped", `{"from":"nobody","read":true}`, `"10.0.0.1"`},
 		{"an order cannot name one", `{"from":"10.0.0.9","order":true}`, `"10.0.0.1"`},
@@ -175,8 +171,8 @@ func TestUnknownRequestHasZeroReply(t *testing.T) {
 
 func TestAskAll(t *testing.T) {
 	inChain(t, func(t *testing.T, ctx context.Context, c *chain) {
-		got := readRequest.AskAll(ctx, c.peers[client], []netip.Addr{client, server, dead, ancient}, Nothing{})
-		if want := (map[netip.Addr]netip.Addr{client: client, server: client, ancient: {}}); !maps.Equal(got, want) {
+		got := readRequest.AskAll(ctx, c.peers[client], []netip.Addr{client, server, dead}, Nothing{})
+		if want := (map[netip.Addr]netip.Addr{client: client, server: client}); !maps.Equal(got, want) {
 			t.Errorf("%v, want %v", got, want)
 		}
 	})

@@ -56,17 +56,19 @@ func Survey(ctx context.Context, cfg *config.Config) (sets []*catalog.Set, missi
 }
 
 // AskVoters returns the voters with which the first initial node that responds runs, none if it has
-// no arbiter. It fails as [Probe] does, or with [ErrVotersUnknown]. named is false for an earlier release,
-// which does not name them.
-func AskVoters(ctx context.Context, cfg *config.Config) (voters []netip.Addr, named bool, err error) {
+// no arbiter. It fails as [Probe] does, or with [ErrVotersUnknown] or [ErrTooOld].
+func AskVoters(ctx context.Context, cfg *config.Config) ([]netip.Addr, error) {
 	if err := Probe(ctx, cfg); err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	return votersFrom(ctx, func() (message, error) { return askState(ctx, cfg) })
 }
 
 // ErrVotersUnknown is returned if a node accepts the auth-key, and then does not send its state.
 var ErrVotersUnknown = errors.New("it accepts the key, but has not answered the question for its voters")
+
+// ErrTooOld is returned for a node that does not name its voters, as each does since 0.11.
+var ErrTooOld = errors.New("a release before 0.11 runs there: upgrade all hosts to 0.11 or later first")
 
 // errOtherKey is what it usually means if a node closes the connection without a response.
 var errOtherKey = errors.New("has another auth-key")
@@ -75,23 +77,23 @@ var errOtherKey = errors.New("has another auth-key")
 const voterTries, voterPause = 3, 500 * time.Millisecond
 
 // votersFrom is [AskVoters] for a node that has accepted the key.
-func votersFrom(ctx context.Context, ask func() (message, error)) (voters []netip.Addr, named bool, err error) {
+func votersFrom(ctx context.Context, ask func() (message, error)) ([]netip.Addr, error) {
 	for try := 1; ; try++ {
 		m, err := ask()
 		switch {
 		case err == nil && m.voters == nil:
-			return nil, false, nil
+			return nil, ErrTooOld
 		case err == nil:
-			return *m.voters, true, nil
+			return *m.voters, nil
 		case try == voterTries && errors.Is(err, errOtherKey):
-			return nil, false, fmt.Errorf("%w: it has closed the connection", ErrVotersUnknown)
+			return nil, fmt.Errorf("%w: it has closed the connection", ErrVotersUnknown)
 		case try == voterTries:
-			return nil, false, fmt.Errorf("%w: %w", ErrVotersUnknown, err)
+			return nil, fmt.Errorf("%w: %w", ErrVotersUnknown, err)
 		}
 		select {
 		case <-time.After(voterPause):
 		case <-ctx.Done():
-			return nil, false, ctx.Err()
+			return nil, ctx.Err()
 		}
 	}
 }

@@ -57,8 +57,8 @@ func TestProbe(t *testing.T) {
 	if sets, missing, err := Survey(t.Context(), cfg); err != nil || len(sets) != 1 || sets[0].Len() != 40 || missing != nil {
 		t.Errorf("the survey has %v and lacks %v: %v", sets, missing, err)
 	}
-	if got, named, err := AskVoters(t.Context(), cfg); err != nil || !named || !slices.Equal(got, voters) {
-		t.Errorf("the voters are %v, %v: %v", got, named, err)
+	if got, err := AskVoters(t.Context(), cfg); err != nil || !slices.Equal(got, voters) {
+		t.Errorf("the voters are %v: %v", got, err)
 	}
 	cfg.AuthKeys = []string{"wrong"}
 	if sets, _, err := Survey(t.Context(), cfg); err == nil {
@@ -98,14 +98,14 @@ func TestVotersAreAskedAgain(t *testing.T) {
 				return message{voters: &voters}, nil
 			}
 		}
-		if got, named, err := votersFrom(t.Context(), failing(voterTries-1)); err != nil || !named || !slices.Equal(got, voters) {
-			t.Errorf("at the last try, the voters are %v, %v: %v", got, named, err)
+		if got, err := votersFrom(t.Context(), failing(voterTries-1)); err != nil || !slices.Equal(got, voters) {
+			t.Errorf("at the last try, the voters are %v: %v", got, err)
 		}
-		if _, _, err := votersFrom(t.Context(), failing(voterTries)); !errors.Is(err, ErrVotersUnknown) || errors.Is(err, errOtherKey) {
+		if _, err := votersFrom(t.Context(), failing(voterTries)); !errors.Is(err, ErrVotersUnknown) || errors.Is(err, errOtherKey) {
 			t.Errorf("without an answer: %v", err)
 		}
-		if _, named, err := votersFrom(t.Context(), func() (message, error) { return message{}, nil }); err != nil || named {
-			t.Errorf("an earlier release: %v, %v", named, err)
+		if _, err := votersFrom(t.Context(), func() (message, error) { return message{}, nil }); !errors.Is(err, ErrTooOld) {
+			t.Errorf("an earlier release: %v", err)
 		}
 	})
 }

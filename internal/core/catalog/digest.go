@@ -90,13 +90,6 @@ func (c *contentSum) digest(protocol uint32, unknown string) Digest {
 // field, which they keep and pass on. So nodes that got a set from them can verify it all the same.
 var digestField = string(protowire.AppendVarint(protowire.AppendTag(nil, 9, protowire.BytesType), sha256.Size))
 
-// AnswersRequests reports whether the owner's release answers the requests of other nodes, such as those of mrkmctl
-// --doctor. These releases publish a digest.
-func (s *Set) AnswersRequests() bool {
-	d, _ := cutDigest(s.unknown)
-	return d != Digest{}
-}
-
 // cutDigest splits the unknown fields of a header into the digest, zero if there is none, and the rest.
 func cutDigest(unknown string) (d Digest, rest string) {
 	if len(unknown) < len(digestField)+len(d) || unknown[:len(digestField)] != digestField {

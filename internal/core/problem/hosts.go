@@ -168,9 +168,9 @@ var (
 		Remedy: "Try again in a few seconds. If it lasts, look for a high load there, or a saturated link.",
 	})
 	EarlierRelease = Define[None](Row{
-		Code: "earlier-release", Kind: KindUnknown, Severity: Unknown, Spread: Shared,
-		Title: "problems of {host} are not known", Reason: "an earlier release runs there",
-		Remedy: "Upgrade murakumo there, too.",
+		Code: "earlier-release", Kind: KindDaemon, Severity: Warning, Spread: Shared,
+		Title: "a release before 0.11 runs on {host}", Reason: "it does not work together with this one, so a failover can go wrong",
+		Remedy: "Upgrade through 0.11: install that release on all hosts, and only then this one. Or stop the daemons on all hosts, upgrade them, and start them again.",
 	})
 )
 

@@ -18,6 +18,6 @@ var (
 	RankIgnored = Define[AliasDetail](Row{
 		Code: "rank-ignored", Kind: KindConfiguration, Severity: Warning, After: 10 * time.Second,
 		Title: "rank and rank-checks of {alias} have no effect on {host}", Reason: "{detail} has no rank",
-		Remedy: "Give the alias a rank on all its hosts. An earlier release has to be upgraded for that.",
+		Remedy: "Give the alias a rank on all its hosts.",
 	})
 )

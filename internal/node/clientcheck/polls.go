@@ -104,19 +104,12 @@ func (o *Observer) pollTester(ctx context.Context, running *sync.WaitGroup, test
 func (o *Observer) poll(ctx context.Context, tester netip.Addr, p poll, due time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, lateReplies)
 	defer cancel()
-	var results map[string]result
-	if o.Peers.ServesRequests(tester) {
-		var err error
-		if results, err = pollRequest.AskUntil(ctx, o.Peers, tester, p, due); err != nil {
-			return
-		}
+	results, err := pollRequest.AskUntil(ctx, o.Peers, tester, p, due)
+	if err != nil || results == nil { // an empty result would count as a good test
+		return
 	}
 	o.inWatches(p, func(alias string, w *watch) {
-		r := reply{result: results[alias], at: time.Now(), due: due}
-		if results == nil {
-			r.Refusal = "the standby has an earlier release"
-		}
-		w.note(tester, r)
+		w.note(tester, reply{result: results[alias], at: time.Now(), due: due})
 	})
 }
 

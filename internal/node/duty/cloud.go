@@ -124,14 +124,10 @@ type CloudReport struct {
 	Doubt string `json:"doubt,omitempty"`
 }
 
-// AskCloud returns the report of a host. It is nil if the alias has no cloud there, if the host has an
-// earlier release, or if it does not respond.
+// AskCloud returns the report of a host. It is nil if the alias has no cloud there, or if it does not respond.
 func (d *shared) AskCloud(ctx context.Context, host netip.Addr, args CloudArgs) *CloudReport {
 	ctx, cancel := context.WithTimeout(ctx, testPatience+2*time.Second)
 	defer cancel()
-	if !d.Peers.ServesRequests(host) {
-		return nil
-	}
 	report, err := cloudRequest.Ask(ctx, d.Peers, host, args)
 	if err != nil {
 		return nil

@@ -20,7 +20,7 @@ type haltArgs struct {
 	Token    uint64        `json:"token"`
 	SystemID string        `json:"system"`
 	Lineage  rules.Lineage `json:"lineage,omitzero"`
-	Defers   bool          `json:"defers,omitempty"` // an earlier release only reports again
+	Defers   bool          `json:"defers,omitempty"`
 }
 
 type haltReply struct {
@@ -86,8 +86,7 @@ func (d *Duties) handleSource(ctx context.Context, _ netip.Addr, alias string) *
 	return &source
 }
 
-// QuerySummary returns the summary of a host. Each release with databases knows this request, and
-// its handler is handleDatabases.
+// QuerySummary returns the summary of a host. The handler is handleDatabases.
 func (p dbPeers) QuerySummary(ctx context.Context, host netip.Addr) (dbreport.Summary, error) {
 	databases, _, err := DatabasesRequest.Reach(ctx, p.Peers, host, call.Nothing{})
 	if db := databases[p.name]; db != nil {

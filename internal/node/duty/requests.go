@@ -19,7 +19,7 @@ var (
 	// sourceRequest returns the server of a host, and nil if the host cannot describe it.
 	sourceRequest = call.DeclareGuarded[string, *database.Source]("source", call.Alias)
 	// logEndRequest returns how far the log of a primary goes, without asking its server. It returns
-	// nil if the host has no primary, or an earlier release.
+	// nil if the host has no primary.
 	logEndRequest = call.DeclareGuarded[string, *database.LogEnd]("log-end", call.Alias)
 	// announceRequest tells a data host that the database has a new primary.
 	announceRequest = call.DeclareGuarded[string, call.Nothing]("summon", call.Alias)
@@ -38,7 +38,7 @@ var (
 	// ExamineIfCalmRequest is ExamineRequest of a daemon, for which no operator waits. A server in trouble is left alone.
 	ExamineIfCalmRequest = call.DeclareGuarded[string, bool]("examine-if-calm", call.Alias)
 	// CompareRequest makes a replica compare its server with the others now. It returns nil if the
-	// host has no replica, or an earlier release.
+	// host has no replica.
 	CompareRequest = call.DeclareGuarded[string, *Comparison]("compare", call.Alias)
 	// DatabasesRequest returns the databases of a host by alias.
 	DatabasesRequest = call.Declare[call.Nothing, map[string]*why.Database]("databases", call.Relayable)

@@ -78,7 +78,7 @@ func (c *Commands) cluster(others map[catalog.Owner]hostFacts) doctor.Cluster {
 			h.Facts = c.facts()
 		case h.Status != catalog.Alive:
 			h.Untold = &problem.NoReport
-		case !c.Peers.ServesRequests(h.Address), a.earlier:
+		case a.isTooOld:
 			h.Untold = &problem.EarlierRelease
 		case !asked && len(members) > atOnce: // they take turns, so it can be any of them
 			h.Untold = &problem.NotAsked
@@ -126,7 +126,7 @@ func (c *Commands) contacts(others map[catalog.Owner]hostFacts) roster.Contacts 
 
 // isDeaf reports whether the heartbeats of a node arrive, and those of this one do not arrive there. After a while, the table calls it dead.
 func (c *Commands) isDeaf(o catalog.Owner) bool {
-	return o != c.View().Self() && c.Gossip.Hears(o) && !c.Gossip.Life(o).HearsUs && c.Peers.ServesRequests(o)
+	return o != c.View().Self() && c.Gossip.Hears(o) && !c.Gossip.Life(o).HearsUs
 }
 
 // missesHeartbeats reports whether this host has had heartbeats from another one, and expects them in vain.
@@ -160,7 +160,7 @@ type hostFacts struct {
 	// them was sent. Both are zero after a reply.
 	missed      int
 	missedSince time.Time
-	earlier     bool // its release lacks the request
+	isTooOld    bool // its release does not work together with this one
 	isLate      bool // the facts have come through [Commands.AskLateHosts]
 	// startSeen is when this host saw it begin to serve, as long as the facts are from before that; else zero.
 	startSeen time.Time
@@ -182,15 +182,9 @@ func (a hostFacts) isOutdated(at time.Time) bool {
 	return at.Sub(a.received) > limit
 }
 
-// factsOf returns the facts in a report that a host has just sent.
-func (c *Commands) factsOf(ctx context.Context, host catalog.Owner, r *doctor.Report) hostFacts {
-	earlier := r.Problems == nil && r.Version == ""
-	lacksStandings := r.Standings == nil && len(r.Databases)+len(r.Chosen) > 0
-	r.Translate(c.Config().Gossip.Port)
-	if lacksStandings {
-		c.askStandings(ctx, host, &r.Facts)
-	}
-	return hostFacts{facts: r.Facts, received: time.Now(), asked: time.Now(), earlier: earlier}
+// with returns what is known of a host that has just sent these facts.
+func (a hostFacts) with(facts doctor.Facts) hostFacts {
+	return hostFacts{facts: facts, received: time.Now(), asked: time.Now(), isTooOld: a.isTooOld}
 }
 
 // forget makes the next call of get ask again.
@@ -270,9 +264,7 @@ func (x *factsCache) askAll(ctx context.Context, c *Commands) {
 	var mu sync.Mutex // guards next
 	var asking sync.WaitGroup
 	asking.Go(func() { x.voting.Store(c.workingVoters(ctx)) })
-	hosts := slices.DeleteFunc(roster.Hosts(c.View(), nil), func(h roster.Host) bool {
-		return h.Own || !h.IsAlive() || !c.Peers.ServesRequests(h.Address)
-	})
+	hosts := slices.DeleteFunc(roster.Hosts(c.View(), nil), func(h roster.Host) bool { return h.Own || !h.IsAlive() })
 	// A host whose turn did not come last time goes first.
 	slices.SortStableFunc(hosts, func(a, b roster.Host) int { return x.last[a.Address].asked.Compare(x.last[b.Address].asked) })
 	unasked := askInTurns(ctx, hosts, func(h roster.Host) {
@@ -295,9 +287,14 @@ func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before host
 	asked := time.Now()
 	facts, _, err := duty.FactsRequest.Reach(ctx, c.Peers, host, call.Nothing{})
 	if err == nil {
-		return c.factsOf(ctx, host, &doctor.Report{Facts: facts})
+		next := before.with(facts)
+		if isTooOld, known := c.isTooOld(ctx, host, facts.Version); known {
+			next.isTooOld = isTooOld
+		}
+		return next
 	}
 	next := hostFacts{facts: before.facts, received: before.received, isLate: before.isLate, asked: asked, missed: 1, missedSince: asked, startSeen: before.startSeen}
+	next.isTooOld = before.isTooOld
 	if before.missed > 0 && asked.Sub(before.asked) <= forgottenAfter {
 		next.missed = before.missed + 1
 		next.missedSince = before.missedSince

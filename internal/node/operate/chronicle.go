@@ -22,8 +22,7 @@ const (
 	maxCopied = atOnce * maxPast
 	// copiesKept is after how long without a reader the copies are dropped.
 	copiesKept = time.Minute
-	// chronicleKept is how long a chronicle counts if no journal has news. It is also how often an
-	// earlier release sends its journal, which it can only do as a whole.
+	// chronicleKept is how long a chronicle counts if no journal has news.
 	chronicleKept = 20 * time.Second
 	// restFactor × the time that a chronicle took to make passes before the next one: a page must not keep a core busy.
 	restFactor = 10
@@ -57,11 +56,10 @@ type journals struct {
 	drop      *time.Timer
 }
 
-// journalCopy has the times of its host's clock, or of ours if an earlier release sent it.
+// journalCopy has the times of its host's clock.
 type journalCopy struct {
 	entries []journal.Entry
 	next    journal.Cursor
-	sent    time.Time // by an earlier release
 }
 
 // Chronicle returns what happened on all hosts. The result is shared: do not change it.
@@ -80,7 +78,7 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 	sources := ""
 	for _, n := range nodes {
 		if held := j.copies[n.Address]; held != nil {
-			sources += fmt.Sprintln(n.Address, uint8(n.Missing), held.next, held.sent)
+			sources += fmt.Sprintln(n.Address, uint8(n.Missing), held.next)
 		}
 	}
 	if sources != j.sources || j.chronicle.HasOutage() || time.Since(j.chronicle.Made) >= chronicleKept {
@@ -114,23 +112,15 @@ func (c *Commands) updateCopy(ctx context.Context, n *why.Node, held *journalCop
 	}
 	begin := time.Now()
 	got, _, err := newsRequest.Reach(ctx, c.Peers, n.Address, newsArgs{After: held.next, Limit: limit})
-	switch {
-	case err != nil:
+	if err != nil || got.Now.IsZero() {
 		n.Missing = why.NoResponse
-	case !got.Now.IsZero():
-		if got.Whole {
-			held.entries = nil
-		}
-		offset := ahead(got.Now, begin)
-		held.entries, held.next = append(held.entries, got.Entries...), got.Next
-		n.Journal = slices.Clone(held.entries)
-		n.Correct(offset)
-	case time.Since(held.sent) < chronicleKept:
-		n.Journal = held.entries
-	default:
-		c.ask(ctx, n, pastRequest, "")
-		if n.Missing == 0 {
-			*held = journalCopy{entries: n.Journal, sent: time.Now()}
-		}
+		return
 	}
+	if got.Whole {
+		held.entries = nil
+	}
+	offset := ahead(got.Now, begin)
+	held.entries, held.next = append(held.entries, got.Entries...), got.Next
+	n.Journal = slices.Clone(held.entries)
+	n.Correct(offset)
 }

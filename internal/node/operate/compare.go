@@ -1,16 +1,11 @@
 package operate
 
 import (
-	"context"
-	"maps"
 	"slices"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
-	"murakumo/internal/node/duty"
 	"murakumo/internal/report/doctor"
 )
 
@@ -41,30 +36,5 @@ func compareDatabases(cluster *doctor.Cluster) {
 		if slices.ContainsFunc(hosts, func(h dbreport.Host) bool { return !h.Silent }) {
 			cluster.Compared = append(cluster.Compared, product.Compare(s.Name, hosts)...)
 		}
-	}
-}
-
-// askStandings completes the facts of a host whose release raises no problems of databases.
-func (c *Commands) askStandings(ctx context.Context, host catalog.Owner, f *doctor.Facts) {
-	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
-	defer cancel()
-	databases, _, err := duty.DatabasesRequest.Reach(ctx, c.Peers, host, call.Nothing{})
-	if err != nil {
-		f.Problems = append(f.Problems, problem.NoReport.With(problem.None{}))
-	}
-	standings := map[string]dbreport.Summary{}
-	for alias, db := range databases {
-		if db != nil {
-			standings[alias] = db.Summary
-		}
-	}
-	addStandings(f, standings)
-}
-
-// addStandings raises what such a host would raise with this release.
-func addStandings(f *doctor.Facts, standings map[string]dbreport.Summary) {
-	f.Standings = standings
-	for _, alias := range slices.Sorted(maps.Keys(standings)) {
-		f.Problems = append(f.Problems, product.Problems(alias, dbreport.Host{Summary: standings[alias], Examined: f.Databases.Of(alias)})...)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/product"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/golden"
 )
@@ -89,7 +90,8 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 	}
 	for i := range c.Hosts[1:] {
 		h := &c.Hosts[i+1]
-		addStandings(&h.Facts, map[string]dbreport.Summary{"db": standings[h.Name]})
+		h.Facts.Standings = map[string]dbreport.Summary{"db": standings[h.Name]}
+		h.Facts.Problems = append(h.Facts.Problems, product.Problems("db", dbreport.Host{Summary: standings[h.Name], Examined: h.Facts.Databases.Of("db")})...)
 		h.Facts.Problems = slices.DeleteFunc(h.Facts.Problems, func(p problem.Problem) bool { return p.After > 0 && slices.Contains(lines, "young") })
 	}
 	compareDatabases(&c)

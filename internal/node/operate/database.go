@@ -210,7 +210,7 @@ func (c *Commands) absent(ctx context.Context, alias string, known []netip.Addr)
 	var testing sync.WaitGroup
 	for i, n := range nodes {
 		testing.Go(func() {
-			silent[i] = !n.IsAlive() || !n.Own && c.Peers.ServesRequests(n.Address) && !c.responds(ctx, n.Address, callTimeout)
+			silent[i] = !n.IsAlive() || !n.Own && !c.responds(ctx, n.Address, callTimeout)
 		})
 	}
 	testing.Wait()

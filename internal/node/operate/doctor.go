@@ -28,22 +28,17 @@ const (
 // Doctor is `mrkmctl doctor`: all hosts measure at the same time. What they find is among their
 // problems from then on, so it is in the other outputs, too.
 func (c *Commands) Doctor(ctx context.Context) (doctor.Diagnosis, error) {
-	return c.diagnose(ctx, func(ctx context.Context, via, host netip.Addr) (*doctor.Report, error) {
-		report, err := measureRequest.AskVia(ctx, c.Peers, via, host, call.Nothing{})
-		return &report, err
-	}), nil
+	return c.diagnose(ctx, measureRequest), nil
 }
 
 // Survey is Doctor for readers without a login. No host asks a cloud for it, because clouds limit
 // requests, and a failover needs them. The diagnosis has what the hosts last heard from their clouds.
 func (c *Commands) Survey(ctx context.Context) (doctor.Diagnosis, error) {
-	return c.diagnose(ctx, func(ctx context.Context, via, host netip.Addr) (*doctor.Report, error) {
-		return surveyRequest.AskVia(ctx, c.Peers, via, host, call.Nothing{})
-	}), nil
+	return c.diagnose(ctx, surveyRequest), nil
 }
 
-// measurement makes a host measure, through a relay if via is valid. It returns nil if the release of the host cannot.
-type measurement func(ctx context.Context, via, host netip.Addr) (*doctor.Report, error)
+// measurement is a request that makes a host measure.
+type measurement = call.Request[call.Nothing, doctor.Report]
 
 func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Diagnosis {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
@@ -56,7 +51,7 @@ func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Dia
 	nodes, machines := c.measureAll(ctx, request, hosts)
 	for i := range nodes {
 		if n := &nodes[i]; !n.Silent { // a host with a broken network may take too long, and then its facts are those from before
-			told[n.Address] = c.factsOf(ctx, n.Address, &n.Report)
+			told[n.Address] = told[n.Address].with(n.Facts)
 		}
 	}
 	c.others.forget()
@@ -80,15 +75,12 @@ func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Dia
 func (c *Commands) measureAll(ctx context.Context, request measurement, hosts []roster.Host) ([]doctor.Node, map[netip.Addr]doctor.Machine) {
 	nodes := make([]doctor.Node, len(hosts))
 	for i, h := range hosts {
-		earlier := !h.Own && !c.Peers.ServesRequests(h.Address)
-		nodes[i] = doctor.Node{Address: h.Address, Name: c.label(h.Address), Own: h.Own, Status: h.Status.String(), Since: h.Since, Earlier: earlier, Silent: earlier}
+		nodes[i] = doctor.Node{Address: h.Address, Name: c.label(h.Address), Own: h.Own, Status: h.Status.String(), Since: h.Since}
 	}
 	forAll := func(ask func(i int, n *doctor.Node)) {
 		var asking sync.WaitGroup
 		for i := range nodes {
-			if n := &nodes[i]; !n.Earlier {
-				asking.Go(func() { ask(i, n) })
-			}
+			asking.Go(func() { ask(i, &nodes[i]) })
 		}
 		asking.Wait()
 	}
@@ -116,10 +108,10 @@ func (c *Commands) measureAll(ctx context.Context, request measurement, hosts []
 	forAll(func(i int, n *doctor.Node) {
 		if n.Ahead = clocks[i].Seconds(); n.Silent {
 			found[i] = c.testMachine(ctx, n.Address)
-		} else if report, err := request(ctx, ways[i], n.Address); report != nil && err == nil {
-			n.Report = *report
+		} else if report, err := request.AskVia(ctx, c.Peers, ways[i], n.Address, call.Nothing{}); err == nil {
+			n.Report = report
 		} else {
-			n.Silent, n.Earlier = true, err == nil
+			n.Silent = true
 		}
 	})
 	machines := map[netip.Addr]doctor.Machine{}
@@ -180,7 +172,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 	for _, test := range further {
 		measuring.Go(func() { test(ctx) })
 	}
-	others := slices.DeleteFunc(c.present(), func(h roster.Host) bool { return h.Own || !c.Peers.ServesRequests(h.Address) })
+	others := slices.DeleteFunc(c.present(), func(h roster.Host) bool { return h.Own })
 	r.Links = make([]doctor.Link, len(others))
 	for i, to := range others {
 		measuring.Go(func() { r.Links[i] = c.measureLink(ctx, to.Address) })

@@ -91,7 +91,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	c.retestVoters()
 	own := c.ownProblems()
 	isListenerHarmed := slices.ContainsFunc(own, harmsListener)
-	r.SetProblems(told(own))
+	r.Problems = append([]problem.Problem{}, told(own)...) // never nil: 0.11 would look for them in other fields
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
 	statics := c.checkedStatics()
@@ -235,7 +235,7 @@ func (c *Commands) networkProblems() []problem.Problem {
 	for m := range v.Members() {
 		life := c.Gossip.Life(m.Owner)
 		isWatched := !life.Far && time.Since(life.Asked) >= unheardAfter
-		if m.Owner == v.Self() || !isWatched && m.Status != catalog.Dead || !c.Peers.ServesRequests(m.Owner) {
+		if m.Owner == v.Self() || !isWatched && m.Status != catalog.Dead {
 			continue // its silence means nothing
 		}
 		lost, sent := c.Gossip.LostHeartbeats(m.Owner)

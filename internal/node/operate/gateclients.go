@@ -63,7 +63,7 @@ func (c *Commands) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
 	aliasesOn := map[netip.Addr][]string{}
 	for _, alias := range c.ProvenChecks() {
 		for _, active := range c.service(alias).Select(isActive) {
-			if !active.Own && c.Peers.ServesRequests(active.Address) {
+			if !active.Own {
 				aliasesOn[active.Address] = append(aliasesOn[active.Address], alias)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/node/duty"
-	"murakumo/internal/report/doctor"
 )
 
 // This file gets the facts of hosts that reply too late for somebody who looks at the cluster, as behind
@@ -89,7 +88,7 @@ func (c *Commands) askLate(ctx context.Context, hosts []catalog.Owner) {
 	askInTurns(ctx, hosts, func(host catalog.Owner) {
 		facts, err := duty.FactsRequest.AskOnce(ctx, c.Peers, host, call.Nothing{})
 		if took := time.Since(begin); err == nil {
-			reply := c.factsOf(ctx, host, &doctor.Report{Facts: facts})
+			reply := hostFacts{}.with(facts)
 			reply.asked = begin
 			c.late.noteReply(host, reply, took)
 		}

@@ -154,14 +154,11 @@ func (c *Commands) send(ctx context.Context, to catalog.Owner, r holdArgs) error
 	return nil
 }
 
-// sendAll sends to several nodes at once. The error names those that failed. Nodes of earlier releases know no holds.
+// sendAll sends to several nodes at once. The error names those that failed.
 func (c *Commands) sendAll(ctx context.Context, nodes []roster.Host, r holdArgs) error {
 	errs := make([]error, len(nodes))
 	var sending sync.WaitGroup
 	for i, n := range nodes {
-		if !c.Peers.ServesRequests(n.Address) {
-			continue
-		}
 		sending.Go(func() {
 			if err := c.send(ctx, n.Address, r); err != nil {
 				errs[i] = control.Errorf(control.Unavailable, "%s: %w", n.Label(), err)
@@ -419,13 +416,9 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 	if len(nodes) == 0 {
 		return nil, c.unknownAlias(o.Alias)
 	}
-	var names, earlier []string
+	var names []string
 	for _, n := range nodes {
-		if c.Peers.ServesRequests(n.Address) {
-			names = append(names, n.Label())
-		} else {
-			earlier = append(earlier, n.Label())
-		}
+		names = append(names, n.Label())
 	}
 	r, text := holdArgs{Alias: o.Alias, User: user, Hold: state.Hold{Kind: cause.FreezeOrder}}, "no automatic changes on "
 	if o.Action == control.Unfreeze {
@@ -434,9 +427,6 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 		r.Seconds, r.Note, r.Hold.Why = o.Seconds, "froze "+cmp.Or(o.Alias, "all services")+details, "frozen by "+user+details
 	}
 	text += strings.Join(names, ", ")
-	if len(earlier) > 0 {
-		text += "; without effect on " + strings.Join(earlier, ", ") + ", because of an earlier release"
-	}
 	step := append([]control.Step{{Alias: o.Alias, Text: text}}, notReached...)
 	if !r.End {
 		step = slices.Concat(step, c.keptDown(o.Alias), c.stillTended(ctx, o.Alias))

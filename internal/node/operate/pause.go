@@ -63,7 +63,7 @@ func workOf(s rules.State) work {
 	return w
 }
 
-// works asks hosts for their work. One that does not answer is missing in the result, and one with an earlier release has nil.
+// works asks hosts for their work. One that does not answer is missing in the result.
 func (c *Commands) works(ctx context.Context, alias string, nodes []roster.Candidate) map[netip.Addr]*work {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -78,14 +78,12 @@ func (c *Commands) works(ctx context.Context, alias string, nodes []roster.Candi
 func refusePause(alias string, nodes []roster.Candidate, works map[netip.Addr]*work, removed func(netip.Addr) bool) error {
 	const away = "%s does not answer, and would start or change its server when it returns. Start its daemon, or if it is lost for good, remove it: mrkmctl delete-node %s. If it stays off during the pause, add --force"
 	for _, n := range nodes {
-		w, answered := works[n.Address]
+		w := works[n.Address]
 		switch {
 		case n.Lease == 0, w != nil && !w.Database:
 			return fmt.Errorf("it has no database on %s. To keep the service where it is: mrkmctl freeze %s", n.Label(), alias)
-		case !answered:
-			return fmt.Errorf(away, n.Label(), n.Address)
 		case w == nil:
-			return fmt.Errorf("%s has an earlier release, which would go on changing its server: upgrade it first", n.Label())
+			return fmt.Errorf(away, n.Label(), n.Address)
 		case w.Long == longTakeover:
 			return fmt.Errorf("%s is under way on %s. Try again when that has ended: mrkmctl why %s. If it cannot succeed, add --force", w.Long, n.Label(), alias)
 		case w.Long != "":

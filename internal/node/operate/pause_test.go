@@ -20,7 +20,7 @@ func TestRefusePause(t *testing.T) {
 		{&work{Database: true, Hosts: []netip.Addr{a, removed}}, "<nil>"},
 		{new(workOf(rules.State{Task: rules.Task{Kind: rules.HaltingReplication}})), "<nil>"}, // a server that does not start is a reason for a pause
 		{&work{Database: true, Hosts: []netip.Addr{a, away}}, "10.0.0.2 does not answer"},
-		{nil, "a has an earlier release"},
+		{nil, "a does not answer"},
 		{&work{}, "mrkmctl freeze db"},
 		{new(workOf(rules.State{Phase: rules.TakingOver})), "a takeover is under way on a"},
 		{new(workOf(rules.State{Task: rules.Task{Kind: rules.Copying}})), "a copy is under way on a"},

@@ -52,7 +52,7 @@ func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Ad
 		Checkpoint: func(ctx context.Context) time.Duration {
 			end, _ := ctx.Deadline()
 			args := duty.CheckpointArgs{Alias: alias, Limit: time.Until(end)}
-			took, _ := duty.CheckpointRequest.Ask(ctx, c.Peers, from, args) // an earlier release makes none
+			took, _ := duty.CheckpointRequest.Ask(ctx, c.Peers, from, args) // without a reply, it has made none
 			return took
 		},
 		OnWait: func(waits string) { control.Tell(ctx, control.Step{Alias: alias, Text: "waits for " + waits}) },

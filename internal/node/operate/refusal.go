@@ -43,7 +43,7 @@ func (c *Commands) loss(ctx context.Context, s roster.Service, active catalog.Ow
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	reason, _ = lossRequest.Ask(ctx, c.Peers, active, s.Name) // an earlier release does not know
+	reason, _ = lossRequest.Ask(ctx, c.Peers, active, s.Name) // without a reply, nobody knows
 	return reason
 }
 

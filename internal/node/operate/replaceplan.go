@@ -126,13 +126,11 @@ func (c *Commands) planReplacement(ctx context.Context, alias string, db *duty.D
 
 	var obstacles []error
 	for _, h := range asked {
-		switch data, responded := replies[h]; {
-		case !responded && c.Peers.ServesRequests(h):
+		switch data := replies[h]; {
+		case data == nil:
 			if roster.HostOf(c.View(), h, nil).IsAlive() { // otherwise it has died meanwhile
 				obstacles = append(obstacles, fmt.Errorf("%s runs, and does not answer: mrkmctl doctor tests the way there", c.label(h)))
 			}
-		case data == nil:
-			obstacles = append(obstacles, fmt.Errorf("%s has an earlier release, which knows no --replace: upgrade it first", c.label(h)))
 		case data.Obstacle != "":
 			obstacles = append(obstacles, fmt.Errorf("%s cannot copy the new data: %s", c.label(h), data.Obstacle))
 		}

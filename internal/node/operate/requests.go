@@ -19,8 +19,6 @@ var (
 	whyRequest = call.Declare[string, why.Report]("why", call.Relayable)
 	// pastRequest returns the journal about an alias, or about all aliases ("").
 	pastRequest = call.Declare[string, why.Report]("past", call.Relayable)
-	// recentRequest returns the latest entries of the journal. Only earlier releases send it.
-	recentRequest = call.Declare[call.Nothing, why.Report]("recent", call.Relayable)
 	// newsRequest returns the entries of the journal after a cursor.
 	newsRequest = call.Declare[newsArgs, newsReply]("news", call.Relayable)
 )
@@ -33,8 +31,8 @@ var (
 	clockRequest = call.Declare[call.Nothing, time.Time]("clock", call.Relayable)
 	// measureRequest makes a host test its machine, its clouds, and the ways to all other hosts.
 	measureRequest = call.Declare[call.Nothing, doctor.Report]("measure", call.Relayable)
-	// surveyRequest is measureRequest without the clouds. It returns nil if the release lacks it.
-	surveyRequest = call.Declare[call.Nothing, *doctor.Report]("survey", call.Relayable)
+	// surveyRequest is measureRequest without the clouds.
+	surveyRequest = call.Declare[call.Nothing, doctor.Report]("survey", call.Relayable)
 	// duplicateRequest reports that another machine has the address of the sender, too.
 	duplicateRequest = call.Declare[duplicateArgs, call.Nothing]("taken", call.Direct)
 )
@@ -47,9 +45,9 @@ var (
 	holdRequest = call.DeclareGuarded[holdArgs, string]("hold", func(a holdArgs) string { return a.Alias })
 	// waiveRequest lets a replica count as ready although it would fail clients, or ends that.
 	waiveRequest = call.DeclareGuarded[waiveArgs, call.Nothing]("waive", func(a waiveArgs) string { return a.Alias })
-	// workRequest returns what a host does to its database server, and nil if its release cannot pause.
+	// workRequest returns what a host does to its database server.
 	workRequest = call.Declare[string, *work]("pause", call.Direct)
-	// dataRequest returns what a host has of a database, and nil if its release cannot replace data.
+	// dataRequest returns what a host has of a database.
 	dataRequest = call.Declare[dataArgs, *hostData]("data", call.Direct)
 	// yieldRequest makes a paused host stop its primary or halt its replica. It returns whether the host obeys.
 	yieldRequest = call.DeclareGuarded[yieldArgs, bool]("yield", func(a yieldArgs) string { return a.Alias })
@@ -66,9 +64,6 @@ func (c *Commands) HandleRequests() {
 	pastRequest.Handle(c.Peers, func(_ context.Context, _ netip.Addr, alias string) why.Report {
 		return why.Report{Now: time.Now(), Journal: c.past(alias)}
 	})
-	recentRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) why.Report {
-		return why.Report{Now: time.Now(), Journal: c.Journal.Recent(maxRecent)}
-	})
 	newsRequest.Handle(c.Peers, c.handleNews)
 
 	pingRequest.Handle(c.Peers, func(context.Context, netip.Addr, string) call.Nothing {
@@ -80,8 +75,8 @@ func (c *Commands) HandleRequests() {
 	measureRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) doctor.Report {
 		return *c.measure(ctx, justNow(), c.Duties.TestClouds, c.dryRun)
 	})
-	surveyRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) *doctor.Report {
-		return c.measure(ctx, justNow())
+	surveyRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) doctor.Report {
+		return *c.measure(ctx, justNow())
 	})
 	duplicateRequest.Handle(c.Peers, c.handleDuplicate)
 	duty.FactsRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) doctor.Facts {

@@ -161,7 +161,7 @@ func (c *Commands) members(ctx context.Context, alias string) (all dbreport.Memb
 	for _, n := range c.service(alias).Select(roster.Candidate.IsAlive) {
 		m := c.askRestart(ctx, n.Address, duty.RestartArgs{Alias: alias})
 		if m == nil {
-			return all, n.Label() + " does not describe a database server: that one may be restarting, or the host does not respond, has none, or has an earlier release"
+			return all, n.Label() + " does not describe a database server: that one may be restarting, or the host does not respond, or has none"
 		}
 		m.Host, m.Name = n.Address, n.Label()
 		all = append(all, *m)

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxRecent is how many entries count as recent. The pages of earlier releases ask for them.
+	// maxRecent is how many entries count as recent.
 	maxRecent = 50
 	// maxPast is how many it sends about an alias.
 	maxPast = 2000
@@ -23,11 +23,10 @@ const (
 
 // report returns what only this node knows about an alias.
 func (c *Commands) report(alias string) why.Report {
-	r := why.Report{Now: time.Now(), CheckError: c.Health.Failure(alias), Foreign: c.Gossip.Foreign()}
+	r := why.Report{Now: time.Now(), CheckError: c.Health.Failure(alias)}
 	r.Unchecked = c.Health.Get(alias) == nil
 	if !c.Simulated {
 		r.Links = machine.LinkAddresses()
-		r.Cut = machine.LinkProblem(c.View().Self())
 	}
 	c.Duties.Report(alias, &r)
 	r.Awaits, r.Journal = c.Leases.Awaits(alias), c.past(alias)
@@ -129,8 +128,6 @@ func (c *Commands) gather(ctx context.Context, s roster.Service, ask func(contex
 			n.Missing = why.Removed
 		case !h.IsAlive() && !c.isDeaf(h.Address):
 			n.Missing = why.Silent
-		case !c.Peers.ServesRequests(h.Address):
-			n.Missing = why.EarlierRelease
 		default:
 			wanted = append(wanted, n)
 		}
@@ -147,11 +144,9 @@ func (c *Commands) ask(ctx context.Context, n *why.Node, request reportRequest, 
 	report, via, err := request.Reach(ctx, c.Peers, n.Address, alias)
 	n.Report = report
 	switch {
-	case err != nil:
+	case err != nil, report.Now.IsZero():
 		n.Missing = why.NoResponse
 		n.IsHeard = c.Gossip.Hears(n.Address) && c.Gossip.Silence(n.Address) < time.Since(begin)/2
-	case n.Report.Now.IsZero(): // it does not know the request
-		n.Missing = why.EarlierRelease
 	default:
 		if via.IsValid() {
 			n.Via = c.label(via)

@@ -29,9 +29,8 @@ type Node struct {
 	// Status is that in the table of the host that asks, since Since.
 	Status string    `json:"status,omitempty"`
 	Since  time.Time `json:"since,omitzero"`
-	// Silent reports that there is no report, and Earlier that an earlier release runs there, which makes none.
-	Silent  bool `json:"silent,omitempty"`
-	Earlier bool `json:"earlier,omitempty"`
+	// Silent reports that there is no report.
+	Silent bool `json:"silent,omitempty"`
 	// Ahead is how many seconds its clock is ahead of those of most hosts.
 	Ahead float64 `json:"ahead"`
 	Report

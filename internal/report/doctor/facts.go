@@ -15,7 +15,7 @@ import (
 // what only a comparison of hosts can judge.
 type Facts struct {
 	Version string `json:"version"`
-	// Problems are those that the host has raised. It is nil for a host of an earlier release.
+	// Problems are those that the host has raised.
 	Problems []problem.Problem `json:"problems,omitzero"`
 	// Foreign are the hosts whose messages this one refuses, because their auth-key differs.
 	Foreign []netip.Addr `json:"foreign,omitempty"`
@@ -42,12 +42,12 @@ type Facts struct {
 	// carries them: see [Cluster.Compared].
 	Standings map[string]dbreport.Summary `json:"standings,omitempty"`
 	Databases dbreport.Examinations       `json:"databases,omitempty"`
-	// Chosen repeats that field of each standing, for the API and for earlier releases.
+	// Chosen repeats that field of each standing, for the API.
 	Chosen map[string]bool `json:"chosen,omitempty"`
 	// Settings are those that should be the same on all hosts; see [Setting].
 	Settings map[string]string `json:"settings"`
 	// Hearing reports of other hosts whether their heartbeats arrive. It lacks living hosts from which
-	// this one expects none. It is nil for a host of an earlier release.
+	// this one expects none.
 	Hearing map[netip.Addr]bool `json:"hearing,omitzero"`
 	// Listeners are those of the host's load balancer.
 	Listeners []Listener `json:"listeners,omitempty"`
@@ -68,8 +68,6 @@ type Facts struct {
 	Ended []availability.Period `json:"ended,omitempty"`
 	// Witnessed has what active hosts have told it as a tester, until their last polls. It outlasts such a host.
 	Witnessed []availability.Witnessed `json:"witnessed,omitempty"`
-
-	Former
 }
 
 // Hears reports whether the packets of a host arrive, although those to it do not.

@@ -17,8 +17,6 @@ type Report struct {
 	// Disk is how long the working directory took for a durable write, in seconds. DiskError is why it failed.
 	Disk      float64 `json:"disk"`
 	DiskError string  `json:"disk_error,omitempty"`
-
-	FormerReport
 }
 
 // Link is the network from one host to another.

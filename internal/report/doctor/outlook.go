@@ -48,7 +48,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 	if primary.Strict {
 		s.Data.StrictAcks, s.Data.Confirming = primary.Acks, primary.Confirming
 	}
-	// The problems of a replica take a while to count, and those of earlier releases lack the effect.
+	// The problems of a replica take a while to count.
 	for i, d := range standings {
 		switch c := &s.Candidates[i]; {
 		case i == at:

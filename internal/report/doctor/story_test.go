@@ -35,7 +35,7 @@ import (
 //	voteless HOST …               its daemon runs, and does not vote
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name, since a time of day, if the condition of a variant
-//	facts HOST JSON               more facts, or all that an earlier release sends
+//	facts HOST JSON               more facts, or what it has measured
 func TestStories(t *testing.T) {
 	time.Local = time.UTC
 	golden.Files(t, "testdata/stories/*.txt", func(t *testing.T, text string) string {
@@ -142,7 +142,7 @@ func (s *story) read(line string) {
 		if err := json.Unmarshal([]byte(strings.Join(words[2:], " ")), &r); err != nil {
 			s.t.Fatalf("%s: %v", line, err)
 		}
-		r.Translate(s.Port)
+		r.Problems = append(r.Problems, r.Measured(s.Port, "the working directory")...)
 		s.host(words[1]).Facts = r.Facts
 	default:
 		s.t.Fatalf("what is %q?", line)
@@ -247,24 +247,6 @@ func TestDiagnosisWithoutFindings(t *testing.T) {
 	}
 	if want := "Nothing is wrong.\n\nShortest time of a packet and its response; - if none came:\n  from         a\n  a            .\n"; d.Text() != want {
 		t.Errorf("%q", d.Text())
-	}
-}
-
-// A host of an earlier release gets each problem that it has a field for, and says the same with it.
-func TestFormerFields(t *testing.T) {
-	const sent = `{"version":"","settings":null,"full":["/var has 12 MB left"],"slow":[{"folder":"/srv","seconds":1.2,"alias":"db"}],"primaries":["ro"],` +
-		`"taken":{"10.0.0.1":"02:00"},"unheard":["10.0.0.2"],"deaf":["10.0.0.3"],"waiting":["port","host"],"upstreams":["10.0.0.53:53"],"no_upstream":true,` +
-		`"deleted":["www,60,master,100"],"aimless":[{"name":"front","to":"qeue"}],"failures":[{"alias":"db","error":"refused"}],"attempts":[{"alias":"db","error":"no license"}]}`
-	var former, r Report
-	if err := json.Unmarshal([]byte(sent), &former); err != nil {
-		t.Fatal(err)
-	}
-	former.Translate(10870)
-	former.Problems[0] = problem.DiskFull.With(problem.Space{Directory: "/var", Left: "12 MB"}) // it came as a sentence
-	r.SetProblems(former.Problems)
-	r.Problems = nil
-	if got, err := json.Marshal(r.Facts); err != nil || string(got) != sent {
-		t.Errorf("got  %s\nwant %s", got, sent)
 	}
 }
 

@@ -62,7 +62,7 @@ func (p *present) about(c roster.Candidate) About {
 	if f, found := p.Assessment.Hindrance(p.Alias, c.Address); found && f.Code == problem.CopiedFile.Code {
 		a.Uses, _ = netip.ParseAddr(f.Arguments["used"])
 	}
-	if n.Missing == EarlierRelease || n.Missing == NotAsked {
+	if n.Missing == NotAsked {
 		a.Text += "; its journal is missing here: " + n.Missing.String()
 	}
 	if n.Via != "" {

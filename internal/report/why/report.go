@@ -40,17 +40,16 @@ type Missing uint8
 
 // The reasons.
 const (
-	Silent         Missing = iota + 1 // the table calls it dead
-	Gone                              // its daemon was stopped
-	Removed                           // an operator has removed it
-	NoResponse                        // it was asked in vain
-	EarlierRelease                    // it cannot be asked; nothing is wrong with it
-	NotAsked                          // the cluster has too many nodes
+	Silent     Missing = iota + 1 // the table calls it dead
+	Gone                          // its daemon was stopped
+	Removed                       // an operator has removed it
+	NoResponse                    // it was asked in vain
+	NotAsked                      // the cluster has too many nodes
 )
 
 // String returns the reason as the API has it, "" if the status of the node says it.
 func (m Missing) String() string {
-	return map[Missing]string{NoResponse: "no response", EarlierRelease: "it runs an earlier release", NotAsked: "too many hosts to ask"}[m]
+	return map[Missing]string{NoResponse: "no response", NotAsked: "too many hosts to ask"}[m]
 }
 
 // Report is what only the node itself knows.
@@ -96,11 +95,6 @@ type Report struct {
 	UnitStops bool `json:"unit_stops,omitempty"`
 	// Database is nil if the alias has no replicated one.
 	Database *Database `json:"database,omitempty"`
-
-	// Only earlier releases read these. Cut is why other hosts do not reach the node, and Foreign are
-	// the nodes whose auth-key it refuses.
-	Cut     string       `json:"cut,omitempty"`
-	Foreign []netip.Addr `json:"foreign,omitempty"`
 }
 
 // Contested is a virtual IP that another machine has, too, and the MAC address of that machine.

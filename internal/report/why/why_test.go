@@ -210,7 +210,7 @@ func (s *script) addNode(name string, address netip.Addr, priority, state string
 	h.Heard, h.Watched = s.at(v["heard"]), v.has("heard")
 	h.Status = map[string]catalog.Status{"": catalog.Alive, "dead": catalog.Dead, "left": catalog.Left, "removed": catalog.Removed}[v["status"]]
 	n := Node{Address: address, Name: name, Via: v["via"], IsHeard: v.has("beats")}
-	n.Missing = map[string]Missing{"dead": Silent, "left": Gone, "removed": Removed, "no response": NoResponse, "it runs an earlier release": EarlierRelease}[v["status"]+v["silent"]]
+	n.Missing = map[string]Missing{"dead": Silent, "left": Gone, "removed": Removed, "no response": NoResponse, "too many hosts to ask": NotAsked}[v["status"]+v["silent"]]
 	if n.Missing == 0 {
 		n.Report = s.report(v)
 	}

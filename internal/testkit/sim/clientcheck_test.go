@@ -286,7 +286,6 @@ func TestRepeatsKeepTheirCauses(t *testing.T) {
 func TestOnlyTesterFails(t *testing.T) {
 	for name, cannotTest := range map[string]func(*sim.Host){
 		"dead":            (*sim.Host).Kill,
-		"earlier release": func(h *sim.Host) { h.Core().Peers.Forget("client-check") },
 		"without the key": func(h *sim.Host) { h.SetClientCheck(""); _ = h.Reload() },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -319,7 +318,10 @@ func TestThreeTesters(t *testing.T) {
 	oneActiveOf(t, 7, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		wantTesters(t, c, 1, 2, 3)
 		synctest.Wait()
-		c.Hosts[1].Core().Peers.Forget("client-check")
+		c.Hosts[1].SetClientCheck("")
+		if err := c.Hosts[1].Reload(); err != nil {
+			t.Fatal(err)
+		}
 		setWayOf(c, c.Hosts[2], sim.Looped)
 		c.Hosts[3].Kill()
 		time.Sleep(5 * time.Second)

@@ -332,19 +332,18 @@ func TestCloudReload(t *testing.T) {
 }
 
 // TestReadersAskNoCloud: what the page and the metrics ask for costs no request to the cloud, on any host,
-// and has the last result. A host of an earlier release would ask its cloud, so it does not measure.
+// and has the last result.
 func TestReadersAskNoCloud(t *testing.T) {
 	oneActiveWith(t, func(c *sim.Cluster) {
 		c.InCloud()
 		c.Cloud.Set(sim.CloudFaults{Denied: []netip.Addr{c.Hosts[1].Addr}})
 	}, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		c.Hosts[2].Core().Peers.Forget("survey")
 		calls := func() int { return c.Cloud.Calls("ready") + c.Cloud.Calls("where") + c.Cloud.Calls("take") }
 		viewer, ctx := c.Hosts[0].Core(), t.Context()
 		before, begin := calls(), time.Now()
 		for range 40 {
 			d, err := viewer.Survey(ctx)
-			if err != nil || !strings.Contains(d.Text(), "the token is read-only") || len(d.Findings) != 1 || len(d.Nodes[1].Links) != 2 || !d.Nodes[2].Earlier {
+			if err != nil || !strings.Contains(d.Text(), "the token is read-only") || len(d.Findings) != 1 || len(d.Nodes[1].Links) != 2 {
 				t.Fatalf("%v, %+v\n%s", err, d.Nodes, d.Text())
 			}
 			viewer.Assess(ctx)

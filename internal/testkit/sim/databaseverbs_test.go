@@ -162,7 +162,6 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 			return a.hosts[0].Core().Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service, Plan: s.plan})
 		})
 	}},
-	{"HOST has a release without replacements", func(_ *databaseStory, a arguments) { a.hosts[0].Core().Peers.Forget("data") }},
 	{"on HOST: pause with TEXT", aliasOrder("pause")},
 	{"on HOST: pause", aliasOrder("pause")},
 	{"on HOST: resume", aliasOrder("resume")},

@@ -17,25 +17,11 @@ import (
 
 // In these tests an alias has so many candidates that only the nearest eight exchange heartbeats.
 
-// many runs f on a dozen candidates or more, and in make soak again if each third one, like the first release, exchanges heartbeats
-// with all. The first host is active. f returns the host that is active in the end.
+// many runs f on a dozen candidates or more. The first host is active. f returns the host that is active in the end.
 func many(t *testing.T, f func(t *testing.T, c *sim.Cluster) (end *sim.Host)) {
 	t.Helper()
 	needs.Long(t)
-	for _, earlier := range []bool{false, true} {
-		t.Run(fmt.Sprintf("beside the first release %v", earlier), func(t *testing.T) {
-			if earlier {
-				needs.OnlySoak(t)
-			}
-			oneActiveOf(t, needs.Size(12, 12, 14), func(c *sim.Cluster) {
-				for i, h := range c.Hosts {
-					if earlier && i%3 == 1 {
-						h.Nearest = len(c.Hosts)
-					}
-				}
-			}, f)
-		})
-	}
+	oneActiveOf(t, needs.Size(12, 12, 14), func(*sim.Cluster) {}, f)
 }
 
 // TestManyHostsDie: the active host dies, alone or together with the next ones. A near candidate takes over after takeover-after.

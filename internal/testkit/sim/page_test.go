@@ -36,7 +36,6 @@ func TestPageOfManyHosts(t *testing.T) {
 			return chronicle, int(c.Net.Sent(standby.Addr).PacketBytes - before)
 		}
 		synctest.Wait()
-		c.Hosts[3].Core().Peers.Forget("news") // like an earlier release, it sends its journal only as a whole
 		first, whole := look()
 		if again, _ := look(); len(first.Missing) > 0 || again.Made != first.Made {
 			t.Errorf("the journals of %v are missing, or a chronicle was made without news", first.Missing)
