@@ -49,12 +49,7 @@ type Arbiter struct {
 	voted  time.Time // when the voter of this host was last found to vote
 	asked  map[netip.Addr]asked
 	disks  map[netip.Addr]diskReport
-	// bundles has the daemons that read bundles, as their latest message says.
-	bundles map[netip.Addr]bool
-	read    map[string]remembered
-	// dropping has the voters that do not store data with a lease. wondered is when DropData was called.
-	dropping map[netip.Addr]bool
-	wondered time.Time
+	read   map[string]remembered
 }
 
 type incoming struct {
@@ -75,8 +70,8 @@ func New(o Options) *Arbiter {
 	slices.SortFunc(o.Voters, netip.Addr.Compare)
 	return &Arbiter{
 		Options: o, client: rand.Uint64(), inbox: make(chan incoming, 256), requests: make(chan incoming, 256),
-		calls: map[uint64]chan<- answer{}, asked: map[netip.Addr]asked{}, bundles: map[netip.Addr]bool{},
-		read: map[string]remembered{}, dropping: map[netip.Addr]bool{},
+		calls: map[uint64]chan<- answer{}, asked: map[netip.Addr]asked{},
+		read:  map[string]remembered{},
 		disks: map[netip.Addr]diskReport{}, suspectDisk: wake.New(),
 	}
 }
@@ -95,7 +90,6 @@ func (a *Arbiter) deliver(from netip.Addr, m message) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	delete(a.asked, from)
-	a.bundles[from] = m.Bundles
 	switch parts := m.parts(); {
 	case parts[0].Request != nil:
 		offer(a.requests, incoming{from, m})
@@ -124,9 +118,6 @@ func offer[T any](c chan<- T, v T) {
 
 // Run runs the voter, if this host is one, until ctx is done. Then it returns nil.
 func (a *Arbiter) Run(ctx context.Context) error {
-	var examining sync.WaitGroup
-	defer examining.Wait()
-	examining.Go(func() { a.examine(ctx) })
 	for slices.Contains(a.Voters, a.Self) && ctx.Err() == nil {
 		if err := a.vote(ctx); err != nil {
 			p := a.problemOf(err)
@@ -273,7 +264,7 @@ func (a *Arbiter) send(to netip.Addr, m message) {
 	}
 }
 
-// sendAll sends what is for other voters first. Requests and responses follow in their order, in bundles where they are understood.
+// sendAll sends what is for other voters first. Requests and responses follow in their order, in bundles.
 func (a *Arbiter) sendAll(packets []packet) {
 	type route struct {
 		to      netip.Addr
@@ -281,7 +272,7 @@ func (a *Arbiter) sendAll(packets []packet) {
 	}
 	bundles := map[route][]message{}
 	for _, p := range packets {
-		if r := (route{p.to, p.Arbiter}); (p.Request != nil || p.Response != nil) && a.readsBundles(p.to) {
+		if r := (route{p.to, p.Arbiter}); p.to.IsValid() && (p.Request != nil || p.Response != nil) {
 			bundles[r] = append(bundles[r], message{Request: p.Request, Response: p.Response})
 		} else {
 			a.send(p.to, p.message)
@@ -302,10 +293,4 @@ func (a *Arbiter) sendAll(packets []packet) {
 			a.Send(r.to, b)
 		}
 	}
-}
-
-func (a *Arbiter) readsBundles(host netip.Addr) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.bundles[host]
 }

@@ -49,6 +49,13 @@ var (
 		Remedy: "Write allow-recursion in the file there, with all networks whose clients may do so, and reload. Include {subnet} only if " +
 			"no strangers are in it. With that key, refusing other clients is intended.",
 	})
+	// The same holds for this one.
+	QueryRefused = Define[Stranger](Row{
+		Code: "query-refused", Kind: KindConfiguration, Severity: Info, Spread: Shared, Lasts: time.Hour,
+		Title: "DNS on {host} refuses clients with public addresses", Reason: "{client} has asked, and the file has no allow-query",
+		Remedy: "If that client is yours, add the line allow-query: [{admitted}, {client}] to the file there, and reload. " +
+			"For a stranger, leave the last entry out: with that key, refusing other clients is intended.",
+	})
 	LockedOut = Define[Lockout](Row{
 		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, NoticedLate: true, EndsLate: true,
 		Title: "since a change of {key}, DNS on {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
@@ -172,7 +179,7 @@ var (
 		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
 		Title: "no TLS connection from {host} to the DNS server {upstream}", Reason: "{error}",
 		Remedy: "Repair the certificate of that server, or correct its port and name under resolver in the file. " +
-			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo",
+			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo. To accept any certificate, write tls://ADDRESS#insecure.",
 	})
 	DNSOverload = Define[Detail](Row{
 		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute, EndsLate: true,
@@ -306,6 +313,11 @@ var (
 		Remedy: "It gets clients in between, and may fail some of them. Look for that error in its log, and at its load; to keep clients away, give it weight 0 on each host, and reload. " +
 			"This warning ends then, or when 15 checks in a row have passed.",
 	})
+	BackendUnverified = Define[Backend](Row{
+		Code: "backend-unverified", Kind: KindListener, Severity: Warning, Spread: Shared,
+		Title: "the check of the listener {listener} on {host} cannot verify the certificate of the backend {backend}", Reason: "{detail}",
+		Remedy: trustServer + " Until then the backend gets clients without a test, unless another one passes.",
+	})
 	BackendUnresolved = Define[Backend](Row{
 		Code: "backend-unresolved", Kind: KindListener, Severity: Info, Spread: Shared, After: 5 * time.Second,
 		OtherSeverity: "warning while its last addresses work",
@@ -385,6 +397,11 @@ type (
 	Neighbour struct {
 		Client netip.Addr
 		Subnet netip.Prefix
+	}
+	// Stranger is a refused client, and the networks whose clients are admitted.
+	Stranger struct {
+		Client   netip.Addr
+		Admitted []string
 	}
 	// Excess is a client above a limit.
 	Excess struct {

@@ -77,6 +77,11 @@ func (o Orders) adopt(ctx context.Context, s rules.State) error {
 		return o.explain(rules.RefusedNotAdopted, latest)
 	}
 	isFirst := latest.Data.SystemID == "" // a later adoption is a restore, for which clients wait
+	if isFirst && o.duty.isSharedUnasked() {
+		return control.Errorf(control.Conflict, "nothing was changed, because %[1]s has no key, so each host of the cluster could copy its data. "+
+			"Create one: (umask 077; openssl rand -hex 16 >/etc/murakumo-%[1]s.key). On each data host, copy that file, write key: /etc/murakumo-%[1]s.key "+
+			"into the %[2]s block, and reload. To share the data with all hosts on purpose, write key: auth-key", o.name, o.cfg.Kind)
+	}
 	if server, ok := o.server.(auditor); ok && isFirst {
 		if err := server.RefuseAdoption(ctx); err != nil {
 			return control.Errorf(control.Conflict, "%w", err)
@@ -97,13 +102,9 @@ func (o Orders) checkVoters(ctx context.Context) error {
 	defer cancel()
 	responses := o.Leases.Arbiter.BriefStatus(ctx)
 	for _, voter := range o.Leases.Arbiter.Voters {
-		switch status, responded := responses[voter]; {
-		case !responded:
+		if _, responded := responses[voter]; !responded {
 			return control.Errorf(control.Conflict, "the voter %v does not answer, and all have to work when the data are chosen: "+
 				"start its daemon, or replace the voter with mrkmctl replace-voter", voter)
-		case !status.Data:
-			return control.Errorf(control.Conflict, "the voter %v has an earlier release, "+
-				"which does not store what a database needs: upgrade it first", voter)
 		}
 	}
 	return nil
