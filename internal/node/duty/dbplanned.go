@@ -57,7 +57,7 @@ func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args Checkp
 	defer cancel()
 	begin := time.Now()
 	if err := server.Checkpoint(ctx); err != nil {
-		db.Log.Warn("database: the checkpoint before a move has failed", "alias", db.name, "error", err)
+		db.Log.Info("database: the checkpoint before a move has failed", "alias", db.name, "error", err)
 		return runner.CheckpointFailed
 	}
 	return time.Since(begin)
