@@ -13,9 +13,9 @@ import (
 
 // TestCombinations is TestPostgres for each product, in clusters with random combinations of settings and of kinds of faults.
 // No confirmed row is lost, and each wait ends by itself or names the command that ends it. mrkmctl status and why --since
-// say what the clients got: see package judge.
+// say what the clients got: see package judge. An application writes, too, and its tables are compared one by one.
 //
-// With -hard, a power failure drops what was not synced, and the faults of powerFaults and logFaults and reboots by systemd are added.
+// With -hard, a power failure drops what was not synced, and the faults that need such disks and reboots by systemd are added.
 // Then the test also fails if a fault that destroys no data needs a command, or, with one cluster, if the primary is late.
 func TestCombinations(t *testing.T) {
 	needs.OnlySoak(t)
@@ -29,17 +29,17 @@ func TestCombinations(t *testing.T) {
 		hard     []fault
 		rebooted *debianServer
 	}{
-		{"PostgreSQL", postgresServer, true, processFaults, logFaults, debianPostgres},
-		{"MariaDB", newMariaDB, true, nil, logFaults, debianMariaDB},
-		{"MySQL", newMySQL, true, nil, logFaults, debianMySQL},
-		{"Redis", newRedisData, false, nil, nil, debianRedis}, // its promise does not cover a write that only the replica of a dead daemon has
+		{"PostgreSQL", postgresServer, true, slices.Concat(processFaults, refusedWrites), logFaults, debianPostgres},
+		{"MariaDB", newMariaDB, true, acceptedWrites, logFaults, debianMariaDB},
+		{"MySQL", newMySQL, true, acceptedWrites, logFaults, debianMySQL},
+		{"Redis", newRedisData, false, refusedWrites, nil, debianRedis}, // its promise does not cover a write that only the replica of a dead daemon has
 	} {
 		t.Run(product.name, func(t *testing.T) {
 			t.Parallel()
-			s := &series{left: cmp.Or(*faults, 10), combined: true, allTakeOver: product.name == "Redis", pairs: product.pairs, server: product.server, kinds: slices.Concat(databaseFaults, diskFaults, product.faults)}
+			s := &series{left: cmp.Or(*faults, 10), combined: true, allTakeOver: product.name == "Redis", pairs: product.pairs, server: product.server, kinds: slices.Concat(databaseFaults, diskFaults, lateFaults, product.faults)}
 			if *hard {
 				s.lossyDisks = true
-				s.kinds = slices.Concat(s.kinds, powerFaults, fullDiskFaults, product.hard)
+				s.kinds = slices.Concat(s.kinds, powerFaults, remountFaults, fullDiskFaults, product.hard)
 			}
 			if *hard && strings.Contains(rebootKind, *only) {
 				t.Run("reboots", func(t *testing.T) { s.playReboots(t, product.rebooted) })

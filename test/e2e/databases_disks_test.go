@@ -80,7 +80,7 @@ var diskFaults = []fault{
 		d.writers.shun.Store(h.addr) // a restored server accepts writes, and nobody has promised to keep them
 		d.serverOf(h).restore(t, d.backup)
 		d.syncDisks(t, h)
-		d.operator.restored = h
+		d.operator.differs = h
 		h.startDaemon(t)
 		return func() {
 			for _, o := range off {

@@ -196,8 +196,17 @@ func isSuspended(pid int) bool {
 	return strings.Contains(string(status), "\nState:\tT")
 }
 
-// powerOff is endAll for a host that starts again later. A lossy disk drops what was not synced.
+// powerOff is endAll for a host that boots again later. A lossy disk drops what was not synced.
 func (d *databases) powerOff(t *testing.T, h *host) {
+	t.Helper()
+	d.crash(t, h)
+	if d.disks[h] != nil {
+		newBootID(d.life, h.ns)
+	}
+}
+
+// crash is powerOff without a new boot of the kernel.
+func (d *databases) crash(t *testing.T, h *host) {
 	t.Helper()
 	d.notePowerFailure(h)
 	noteNow(&d.effects.offAt, h)
@@ -205,7 +214,6 @@ func (d *databases) powerOff(t *testing.T, h *host) {
 	d.effects.powerFailed = true
 	if disk := d.disks[h]; disk != nil {
 		disk.losePower(t)
-		newBootID(d.life, h.ns)
 	}
 	run(t, "ip", "-n", h.ns, "addr", "flush", "dev", "eth0", "to", vip)
 	until(t, "the observer sees that "+h.name+" is off", settle, func() string { // who asks it next wants to know about the time after this

@@ -21,6 +21,8 @@ const primaryWithin = 10 * time.Second
 type effects struct {
 	powerFailed   bool
 	dataDestroyed bool // a disk was lost or set back, or the memory of a Redis. A person may have to decide
+	// replicaChanged: an administrator has written on a replica. Commits may have to wait for its copy.
+	replicaChanged bool
 	// filledAt is when the disk of a host began to fill, and cutAt when a host was cut off.
 	filledAt, cutAt map[*host]time.Time
 	offAt           map[*host]time.Time // when a host lost its power
@@ -78,7 +80,7 @@ func (d *databases) judgeReturn(t *testing.T, ended time.Time, toHealth time.Dur
 	t.Helper()
 	toCommit, _ := d.writers.pause(ended)
 	d.countReturn(toCommit, toHealth)
-	onlyPowerFailed := d.effects.powerFailed && !d.effects.dataDestroyed
+	onlyPowerFailed := d.effects.powerFailed && !d.effects.dataDestroyed && !d.effects.replicaChanged
 	if d.lossyDisks && onlyPowerFailed && toCommit > primaryWithin {
 		d.late(t, fmt.Sprintf("LATE: all hosts were back, and no commit was confirmed for %v", toCommit))
 	}

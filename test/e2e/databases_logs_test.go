@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 	"testing"
 )
@@ -17,8 +18,8 @@ type loggingServer interface {
 	beginLog(t *testing.T)
 	// dropLogs returns when a primary has deleted the log file that it writes now, and all earlier ones.
 	dropLogs(t *testing.T)
-	// stopApplying makes a replica stop applying what it receives, until its host loses its power.
-	stopApplying(t *testing.T)
+	// stopApplying makes a replica stop applying what it receives, until resume is called or its host loses its power.
+	stopApplying(t *testing.T) (resume func())
 }
 
 func (c *cluster) makeDurable(t *testing.T, _ uint64) {
@@ -43,7 +44,10 @@ func (c *cluster) dropLogs(t *testing.T) {
 	})
 }
 
-func (c *cluster) stopApplying(*testing.T) { kill(c.named("startup"), syscall.SIGSTOP) }
+func (c *cluster) stopApplying(*testing.T) (resume func()) {
+	kill(c.named("startup"), syscall.SIGSTOP)
+	return func() { kill(c.named("startup"), syscall.SIGCONT) }
+}
 
 // makeDurable gives the clusters with odd seeds the default of sync_relay_log.
 func (m *mysqlServer) makeDurable(t *testing.T, seed uint64) {
@@ -74,14 +78,19 @@ func (m *mysqlServer) dropLogs(t *testing.T) {
 	})
 }
 
-func (m *mysqlServer) stopApplying(t *testing.T) {
+func (m *mysqlServer) stopApplying(t *testing.T) (resume func()) {
 	t.Helper()
 	socket := filepath.Join(filepath.Dir(m.data), "socket")
-	start(t, m.host.lab.life, "a lock", os.DevNull,
+	client := start(t, m.host.lab.life, "a lock", os.DevNull,
 		in(m.host.ns, "mariadb", "--no-defaults", "--socket="+socket, "--execute=LOCK TABLES test.numbers READ; SELECT sleep(600)"))
-	until(t, "the table is locked", settle, func() string {
-		return want(m.query(t, "SELECT count(*) FROM information_schema.processlist WHERE info = 'SELECT sleep(600)'"), "1")
-	})
+	const locking = " FROM information_schema.processlist WHERE info = 'SELECT sleep(600)'"
+	until(t, "the table is locked", settle, func() string { return want(m.query(t, "SELECT count(*)"+locking), "1") })
+	return func() {
+		if id, err := strconv.Atoi(m.query(t, "SELECT id"+locking)); err == nil { // the daemon may have ended it
+			m.query(t, fmt.Sprint("KILL ", id))
+		}
+		client.kill() // the server notices that only after seconds
+	}
 }
 
 // stillThere returns "" if a file is gone, otherwise a text with the last answer of its server.

@@ -15,8 +15,8 @@ type operator struct {
 	named map[advice]time.Time // since when --why has named each command without a break
 
 	// About the present fault:
-	restored *host // has got a backup
-	gaveUp   bool  // a command has warned that rows can be lost
+	differs *host // has got a backup, or the write of an administrator
+	gaveUp  bool  // a command has warned that rows can be lost
 	// Before it, with Redis:
 	primary *host
 	pids    []int  // of the servers
@@ -31,6 +31,20 @@ type advice struct {
 
 // advices finds the host and the command: "run on HOST: mrkmctl …", or "HOST …, run there: mrkmctl …".
 var advices = regexp.MustCompile(`(?m)(?:run on (\S+)|^\W*(server-\d+) .*run there): mrkmctl (rebuild|accept-loss|promote) db`)
+
+// advicesIn returns the commands that a text of mrkmctl why names.
+func (d *databases) advicesIn(t *testing.T, why string) (all []advice) {
+	t.Helper()
+	for _, m := range advices.FindAllStringSubmatch(why, -1) {
+		name := m[1] + m[2]
+		i := slices.IndexFunc(d.data, func(h *host) bool { return h.name == name || h.addr == name })
+		if i < 0 {
+			t.Fatalf("%s is no data host:\n%s", name, why)
+		}
+		all = append(all, advice{d.data[i], m[3]})
+	}
+	return all
+}
 
 // remember notes how things are before a fault.
 func (o *operator) remember(d *databases) {
@@ -70,13 +84,7 @@ func (o *operator) attend(t *testing.T, d *databases) {
 	d.killUnseenPrimary(t, text)
 	before := o.named
 	o.named = map[advice]time.Time{}
-	for _, m := range advices.FindAllStringSubmatch(text, -1) {
-		name := m[1] + m[2]
-		i := slices.IndexFunc(d.data, func(h *host) bool { return h.name == name || h.addr == name })
-		if i < 0 {
-			t.Fatalf("%s is no data host:\n%s", name, text)
-		}
-		a := advice{d.data[i], m[3]}
+	for _, a := range d.advicesIn(t, text) {
 		key := a
 		if a.command == "accept-loss" { // the hosts wait in turns
 			key.host = nil
@@ -92,10 +100,11 @@ func (o *operator) attend(t *testing.T, d *databases) {
 		d.note(t, "the operator reads:\n%s\nand runs on %s: mrkmctl %s db: %s", text, a.host.name, a.command, out)
 		if !strings.HasPrefix(out, "error") {
 			d.countCommand(a.command)
-			d.judgeCommand(t, a.command)
 			o.gaveUp = o.gaveUp || a.command == "accept-loss"
-			if a.command == "rebuild" && a.host == o.restored { // other hosts name the command for a moment longer
-				o.restored = nil
+			if a == (advice{o.differs, "rebuild"}) {
+				o.differs = nil // other hosts name the command for a moment longer
+			} else {
+				d.judgeCommand(t, a.command)
 			}
 		}
 		o.begin()
@@ -117,7 +126,7 @@ func (d *databases) killUnseenPrimary(t *testing.T, why string) {
 // isDue reports whether the operator has waited long enough with a command.
 func (o *operator) isDue(t *testing.T, d *databases, a advice, waited time.Duration) bool {
 	switch {
-	case a.command == "rebuild" && a.host == o.restored && d.observer.holder() != nil: // nothing else ends that
+	case a.command == "rebuild" && a.host == o.differs && d.observer.holder() != nil: // nothing else ends that
 		return true
 	case waited < 15*time.Second:
 		return false

@@ -147,13 +147,19 @@ func (d *databases) awaitRows(t *testing.T, rows int) {
 	})
 }
 
-// delayReplicas lets the replicas receive and confirm, but not apply, until their power fails.
-func (d *databases) delayReplicas(t *testing.T) {
+// delayReplicas lets the replicas receive and confirm, but not apply, until resume is called or their power fails.
+func (d *databases) delayReplicas(t *testing.T) (resume func()) {
 	t.Helper()
+	var resumes []func()
 	primary := d.primary(t)
 	for _, h := range d.data {
 		if s, ok := d.serverOf(h).(loggingServer); ok && h != primary {
-			s.stopApplying(t)
+			resumes = append(resumes, s.stopApplying(t))
+		}
+	}
+	return func() {
+		for _, resume := range resumes {
+			resume()
 		}
 	}
 }
@@ -170,14 +176,19 @@ func (d *databases) siteLosesPower(t *testing.T) (heal func()) {
 // powerOffTogether ends hosts so that none has time to react to the end of another.
 func (d *databases) powerOffTogether(t *testing.T, hosts []*host) {
 	t.Helper()
+	suspend(hosts)
+	for _, h := range hosts {
+		d.powerOff(t, h)
+	}
+}
+
+// suspend stops all processes of hosts at once.
+func suspend(hosts []*host) {
 	var pids []int
 	for _, h := range hosts {
 		pids = append(pids, pidsIn(h.ns)...)
 	}
 	kill(pids, syscall.SIGSTOP)
-	for _, h := range hosts {
-		d.powerOff(t, h)
-	}
 }
 
 // bootWithLateHost boots hosts in any order. The late one, if it is not nil, boots when the others

@@ -31,7 +31,7 @@ type series struct {
 	// promote: in the end, an operator promotes the last host. TestPostgresRecoveredArbiter does that with PostgreSQL.
 	promote bool
 
-	// combined: each cluster has a random combination, and an operator.
+	// combined: each cluster has a random combination, an operator and an application.
 	combined bool
 	// allTakeOver: murakumo -t refuses takes-over: false for this product.
 	allTakeOver bool
@@ -136,10 +136,12 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	d.healthy(t)
 	d.copies, *started = 0, true
 	var watch reportWatch
+	var app *shop
 	if s.combined {
 		watch = d.watchReports(t)
 		d.operator = &operator{}
 		d.checkDoctor(t)
+		app = d.startApplication(t, seed)
 	}
 
 	var healthy time.Time // when all hosts had everything for the last time
@@ -173,7 +175,9 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 		d.effects = effects{}
 		d.operator.remember(d)
 		d.writers.calm.Store(false)
-		time.Sleep(calmPause + time.Duration(d.random.IntN(200))*time.Millisecond)
+		time.Sleep(calmPause)
+		app.stir()
+		time.Sleep(time.Duration(d.random.IntN(200)) * time.Millisecond)
 		d.note(t, "%s: %s", d.data[at].name, now)
 		from := time.Now()
 		time.AfterFunc(300*time.Millisecond, func() { d.writers.calm.Store(true) })
@@ -187,7 +191,7 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 		pause, _ := d.writers.pause(from)
 		after := d.primary(t)
 		d.note(t, "no commit for %.2f s, healthy after %.1f s, %s -> %s", pause.Seconds(), took.Seconds(), before.name, after.name)
-		if d.countLost(d.missing(t, after, healthy)); t.Failed() {
+		if d.countLost(d.missing(t, after, healthy) + app.checkPrimary(t, d)); t.Failed() {
 			return
 		}
 		if s.combined {
@@ -203,6 +207,7 @@ func (s *series) playCluster(t *testing.T, seed uint64, started *bool) {
 	now = "the end"
 	d.begin(now)
 	d.operator.remember(d)
+	d.countLost(app.finish(t, d))
 	d.countLost(d.complete(t))
 	if s.promote {
 		now = "all hosts but one are lost, and an operator promotes that one"

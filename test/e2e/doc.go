@@ -41,8 +41,12 @@
 //	env MURAKUMO_SOAK=true go test -v ./test/e2e -run TestCombinations -faults 300 -clusters 4 -timeout 3h
 //	env MURAKUMO_SOAK=true MURAKUMO_SEED=34 go test -v ./test/e2e -run TestCombinations/Redis -faults 20
 //
-// With -hard, its hosts have disks that lose unsynced writes, and there are power failures, reboots, snapshots, full disks and lost
-// logs. make soak has that flag.
+// An application writes there, too: several tables, large transactions, dumps and DDL; with Redis several types, MULTI and bulk loads.
+// Its tables are compared with what was confirmed, on the primary after each fault and on all hosts at the end. Replicas apply late,
+// and an administrator writes on one.
+//
+// With -hard, its hosts have disks that lose unsynced writes, and there are power failures, disks that are mounted again without a
+// reboot, reboots, snapshots, full disks and lost logs. make soak has that flag.
 //
 // Package judge compares status and why --since with what the clients got, in TestRandomFaults and TestCombinations.
 // TestPostgresLocked has clients that wait for a lock, and TestPostgresLostDuringLock a lock that outlives its primary.
