@@ -165,28 +165,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the DNS server {{ $labels.upstream }} does not answer {{ $labels.instance }}"
-      # Earlier releases have only the second metric.
       - alert: MurakumoNoBackend
-        expr: max by (cluster, instance, listener) (murakumo_proxy_usable_backends or murakumo_proxy_backend_up) == 0
+        expr: max by (cluster, instance, listener) (murakumo_proxy_usable_backends) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the listener {{ $labels.listener }} on {{ $labels.instance }} has no backend that works"
           description: "Run there: mrkmctl proxies"
       # Each problem that is a warning or critical, unless the alert in its label "alert" is pending or fires.
-      # problems.md in the manual explains the codes. The last part is for hosts of earlier releases, and gets no new kinds.
+      # problems.md in the manual explains the codes.
       - alert: MurakumoProblem
         expr: |
           max by (cluster, problem, code, severity, host, alias) (
             murakumo_finding{severity=~"warning|critical"}
             unless on (cluster, alert) label_replace(ALERTS{alertname=~"Murakumo.+"}, "alert", "$1", "alertname", "(.+)")
           ) > 0
-          or on (cluster, problem, host, alias)
-          max by (cluster, problem, severity, host, alias) (
-            murakumo_problem{severity!="info",problem=~"outside|unreachable|database|arbiter|disk-full|disk-slow|contested|no-dns"}
-            unless on (cluster, instance) murakumo_finding
-          ) > 0
         for: 2m
         annotations:
-          summary: "{{ or $labels.code $labels.problem }}{{ with $labels.host }} on {{ . }}{{ end }}{{ with $labels.alias }}, {{ . }}{{ end }}"
+          summary: "{{ $labels.code }}{{ with $labels.host }} on {{ . }}{{ end }}{{ with $labels.alias }}, {{ . }}{{ end }}"
           description: "To see what is wrong, and what to do, run on any node: mrkmctl doctor"

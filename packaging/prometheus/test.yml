@@ -31,7 +31,7 @@ tests:
       - {series: 'murakumo_duty_losses_total{alias="shop",fault="failed",instance="a"}', values: "0x4 1x8 2x60"}
       - {series: 'murakumo_duty_losses_total{alias="shop",fault="silent",instance="b"}', values: "0x4 1x8 2x60"}
       # A full disk, seen by its node, and a drain.
-      - {series: 'murakumo_problem{problem="disk-full",severity="warning",host="a",alias="",instance="a"}', values: "0x4 1x60"}
+      - {series: 'murakumo_finding{code="full-disk",problem="disk-full",severity="warning",host="a",alias="",instance="a"}', values: "0x4 1x60"}
       - {series: 'murakumo_problem{problem="held",severity="info",host="b",alias="",instance="b"}', values: "1x60"}
       # Two nodes that cannot reach each other.
       - {series: 'murakumo_alias_active{alias="web",instance="a"}', values: "1x60"}
@@ -40,9 +40,9 @@ tests:
       - eval_time: 7m
         alertname: MurakumoProblem
         exp_alerts:
-          - exp_labels: {problem: disk-full, host: a, severity: warning}
+          - exp_labels: {code: full-disk, problem: disk-full, host: a, severity: warning}
             exp_annotations:
-              summary: disk-full on a
+              summary: full-disk on a
               description: "To see what is wrong, and what to do, run on any node: mrkmctl doctor"
       - {eval_time: 2m, alertname: MurakumoNoReplica}
       - eval_time: 7m
@@ -129,10 +129,6 @@ tests:
       - {series: 'murakumo_finding{cluster="noticed",code="dead",problem="dead",severity="warning",host="b",alert="MurakumoNodeLost",instance="a"}', values: "1x60"}
       - {series: 'murakumo_members{cluster="noticed",status="dead",instance="a"}', values: "1x60"}
       - {series: 'murakumo_finding{cluster="missed",code="dead",problem="dead",severity="warning",host="b",alert="MurakumoNodeLost",instance="a"}', values: "1x60"}
-      # Host a runs this release, and host b an earlier one.
-      - {series: 'murakumo_finding{cluster="mixed",code="contested",problem="contested",severity="critical",host="b",instance="a"}', values: "1x60"}
-      - {series: 'murakumo_problem{cluster="mixed",problem="contested",severity="critical",host="b",instance="a"}', values: "1x60"}
-      - {series: 'murakumo_problem{cluster="mixed",problem="contested",severity="warning",host="b",instance="b"}', values: "1x60"}
       - {series: 'murakumo_finding{cluster="calm",code="clock",problem="settings",severity="info",host="b",instance="a"}', values: "1x60"}
       - {series: 'murakumo_finding{cluster="calm",code="no-report",problem="unknown",severity="unknown",host="b",instance="a"}', values: "1x60"}
     promql_expr_test:
@@ -141,7 +137,6 @@ tests:
         exp_samples:
           - {labels: '{cluster="noticed",alertname="MurakumoNodeLost",severity="warning"}', value: 1}
           - {labels: '{cluster="missed",alertname="MurakumoProblem",code="dead",severity="warning"}', value: 1}
-          - {labels: '{cluster="mixed",alertname="MurakumoProblem",code="contested",severity="critical"}', value: 1}
   # A second outage has an alert of its own. A service that one host sees up is not down; a host that does not know has no say.
   - interval: 15s
     input_series:

@@ -50,12 +50,13 @@ func (s summary) encode() []byte {
 	return binary.AppendUvarint(binary.BigEndian.AppendUint64(nil, s.hash), uint64(s.age.Milliseconds()))
 }
 
-func decodeSummary(b []byte) (summary, bool) {
-	if len(b) < 9 {
-		return summary{}, false // an earlier release
+// decodeSummary parses the payload of a response. Without a summary in it, the peer looks like one whose table has just changed.
+func decodeSummary(b []byte) summary {
+	if len(b) < 8 {
+		return summary{}
 	}
-	age, n := binary.Uvarint(b[8:])
-	return summary{binary.BigEndian.Uint64(b), time.Duration(min(age, uint64(maxAge.Milliseconds()))) * time.Millisecond}, n > 0
+	age, _ := binary.Uvarint(b[8:])
+	return summary{binary.BigEndian.Uint64(b), time.Duration(min(age, uint64(maxAge.Milliseconds()))) * time.Millisecond}
 }
 
 const (
@@ -101,8 +102,8 @@ func (c *comparison) summary(v *catalog.View, cleared uint64, now time.Time) sum
 }
 
 // responded handles a response to one of our probes, of which there is one each probe interval. It reports whether to make
-// a full exchange with that node. known is false if it has no summary because of its earlier release. nodes is the size of the cluster.
-func (c *comparison) responded(own, theirs summary, known bool, nodes int, probe time.Duration, now time.Time) bool {
+// a full exchange with that node. nodes is the size of the cluster.
+func (c *comparison) responded(own, theirs summary, nodes int, probe time.Duration, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// If packets get lost, or a partition ends, nodes may not know that others suspect them to be dead. Exchanges tell them in time.
@@ -111,8 +112,8 @@ func (c *comparison) responded(own, theirs summary, known bool, nodes int, probe
 	}
 	lossy := now.Before(c.lossy)
 	c.response = now
-	same := known && own.hash == theirs.hash
-	isCalm := known && min(own.age, theirs.age) >= calm
+	same := own.hash == theirs.hash
+	isCalm := min(own.age, theirs.age) >= calm
 	wait := pauseFor(nodes)
 	switch {
 	case same && !lossy:
@@ -120,7 +121,7 @@ func (c *comparison) responded(own, theirs summary, known bool, nodes int, probe
 		return false
 	case !same && isCalm:
 		wait = max(calm, c.pause)
-	case known && !lossy: // something changes all the time, and most differences are news on their way
+	case !lossy: // something changes all the time, and most differences are news on their way
 		wait *= 4
 	}
 	if now.Sub(c.last) < wait {
@@ -165,8 +166,7 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, paylo
 		return
 	}
 	now := time.Now()
-	theirs, known := decodeSummary(payload)
-	if d.compared.responded(d.summary(now), theirs, known, int(d.alive.Load()), d.timing.probe, now) {
+	if d.compared.responded(d.summary(now), decodeSummary(payload), int(d.alive.Load()), d.timing.probe, now) {
 		d.mu.Lock()
 		d.behind = at
 		d.mu.Unlock()

@@ -16,7 +16,6 @@ func TestResponsesLeadToExchanges(t *testing.T) {
 	tests := []struct {
 		what        string
 		own, theirs summary
-		earlier     bool // the peer has an earlier release
 		nodes       int
 		silent      time.Duration // no responses before
 		want        int           // exchanges within a minute of responses
@@ -25,14 +24,14 @@ func TestResponsesLeadToExchanges(t *testing.T) {
 		{what: "a difference, though nothing changes: less and less often, if that does not help", own: a, theirs: b, nodes: 1000, want: 4},
 		{what: "records change all the time", own: a, theirs: news, nodes: 5, want: 5},
 		{what: "records change all the time in a large cluster", own: news, theirs: a, nodes: 1000, want: 1},
-		{what: "an earlier release", own: a, earlier: true, nodes: 5, want: 20},
+		{what: "a response without a summary", own: a, theirs: decodeSummary(nil), nodes: 5, want: 5},
 		{what: "a response was lost", own: a, theirs: a, nodes: 5, silent: 2 * time.Second, want: 7},
 	}
 	for _, test := range tests {
 		c, got, now := comparison{response: begin}, 0, begin.Add(test.silent)
 		for range 60 {
 			now = now.Add(probe)
-			if c.responded(test.own, test.theirs, !test.earlier, test.nodes, probe, now) {
+			if c.responded(test.own, test.theirs, test.nodes, probe, now) {
 				got++
 			}
 		}
@@ -72,11 +71,8 @@ func TestSummary(t *testing.T) {
 	if got.age != 0 || got.hash == summarize(b.View()) {
 		t.Errorf("a change was not noticed: %v", got)
 	}
-	if decoded, ok := decodeSummary(got.encode()); !ok || decoded != got {
+	if decoded := decodeSummary(got.encode()); decoded != got {
 		t.Errorf("%v became %v", got, decoded)
-	}
-	if _, ok := decodeSummary(nil); ok {
-		t.Error("an earlier release has a summary")
 	}
 }
 

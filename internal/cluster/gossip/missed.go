@@ -11,9 +11,6 @@ import (
 
 // This file decides of which nodes that are gone an operator still hears after hiddenFor, and after a restart of this node.
 
-// mostForEarlier is the highest age with which earlier releases accept a dead node from a peer: they forget it after hiddenFor.
-const mostForEarlier = almostForgotten - time.Minute
-
 // isMissed reports whether a node that is gone stays in the table until an operator removes it. A dead one does, because somebody has to
 // repair it, unless its host has another address now. One that said goodbye does only while one of its aliases has fewer than two other
 // nodes. So nobody has to remove the hosts that a cloud replaces.

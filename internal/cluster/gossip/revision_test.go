@@ -1,10 +1,11 @@
 package gossip
 
 import (
-	"encoding/hex"
 	"testing"
+	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/catalog/wire"
 )
 
 // A forged set with the 64-bit hash of the real one is noticed.
@@ -30,28 +31,12 @@ func TestReplicaNoticesForgedSet(t *testing.T) {
 	b.expect(t, "a forged set of this node", b.dueRequests(b.now), "request to 10.0.0.3")
 }
 
-// An earlier release describes sets without a digest. These are the
-// bytes that it sends and expects.
-func TestWireOfEarlierRelease(t *testing.T) {
-	b := newBench(t)
-	s := b.put("a", 1)
-	b.hear(message{via: there, kind: kindContent, sets: [][]byte{s.Encode()}})
-	h := infoOf(s)
-	h.digest = catalog.Digest{}
-	const start, entry = "01" + "0a040a000003" + "2211", "0a040a000002" + "1001" + "19"
-	m := message{via: third, kind: kindAnnounce, held: []setInfo{h}}.encode()
-	if got := hex.EncodeToString(m[:len(m)-8]); got != start+entry {
-		t.Errorf("an announcement begins with %s, expected %s", got, start+entry)
-	}
-	b.expect(t, "what we hold", b.receive(m, b.now))
-	b.expect(t, "no request", b.dueRequests(b.now))
-	m[len(m)-1] = 0xff // the highest byte of the hash
-	b.receive(m, b.now)
-	b.expect(t, "other content, by its hash", b.dueRequests(b.now), "request to 10.0.0.3")
-
-	// The digest comes after all fields that an earlier release knows, which skips what follows them.
-	full := appendSetInfo(nil, infoOf(s))
-	if got := hex.EncodeToString(full[:9]); got != entry || full[17] != 6<<3|2 || len(full) != 17+2+32 {
-		t.Errorf("an entry is %x", full)
+// Release 0.11 shortens a high age in field 5, and has the whole one in field 7.
+func TestWholeAge(t *testing.T) {
+	const whole = 72 * time.Hour
+	b := appendSetInfo(nil, setInfo{owner: there, status: catalog.Dead, age: 23 * time.Hour})
+	h, err := decodeSetInfo(wire.AppendUint(b, 7, uint64(whole.Milliseconds())))
+	if err != nil || h.age != whole {
+		t.Errorf("got %v, %v; want %v", h.age, err, whole)
 	}
 }

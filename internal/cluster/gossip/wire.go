@@ -38,11 +38,11 @@ import (
 //	message Held {
 //	  bytes   owner = 1;            // 4 or 16 bytes
 //	  uint64  version = 2;
-//	  fixed64 hash = 3;             // all that earlier releases know of the content
+//	  fixed64 hash = 3;             // of the content, see catalog.Revision
 //	  uint32  status = 4;           // catalog.Status, in a State
 //	  uint64  age = 5;              // milliseconds since the status, in a State
-//	  bytes   digest = 6;           // of the content, see catalog.Revision
-//	  uint64  whole_age = 7;        // if it is more than mostForEarlier
+//	  bytes   digest = 6;           // likewise
+//	  uint64  whole_age = 7;        // replaces age; 0.11 sends it for about a day and more
 //	}
 //	message Removal {
 //	  bytes  target = 1;
@@ -62,7 +62,7 @@ import (
 //	  repeated Removal removal = 2;
 //	  repeated Forget forget = 3;
 //	  repeated bytes set = 4;       // catalog's documents, when two nodes meet: the small ones
-//	  Voters voters = 5;            // only for a host without a daemon, see AskVoters; earlier releases lack it
+//	  Voters voters = 5;            // only for a host without a daemon, see AskVoters
 //	}
 //	message Voters {
 //	  repeated bytes address = 1;   // none: the sender has no arbiter
@@ -88,7 +88,7 @@ type setInfo struct {
 	owner   catalog.Owner
 	version uint64
 	hash    uint64
-	digest  catalog.Digest // zero from a node of an earlier release
+	digest  catalog.Digest // zero in a goodbye, and in a request for a set that the sender lacks
 	status  catalog.Status
 	age     time.Duration
 }
@@ -188,12 +188,9 @@ func appendSetInfo(b []byte, h setInfo) []byte {
 	b = wire.AppendUint(b, 2, h.version)
 	b = wire.AppendFixed64(b, 3, h.hash)
 	b = wire.AppendUint(b, 4, uint64(h.status))
-	b = wire.AppendUint(b, 5, uint64(min(h.age, mostForEarlier).Milliseconds()))
+	b = wire.AppendUint(b, 5, uint64(h.age.Milliseconds()))
 	if h.digest != (catalog.Digest{}) {
 		b = wire.AppendBytes(b, 6, h.digest[:])
-	}
-	if h.age > mostForEarlier {
-		b = wire.AppendUint(b, 7, uint64(h.age.Milliseconds()))
 	}
 	return b
 }

@@ -21,7 +21,7 @@ import (
 //	  uint64 version  = 2;           // at most 2⁶³−1
 //	  uint32 protocol = 3;           // of the owner, from 1
 //	  repeated Record record = 4;    // ascending by name, then address
-//	  bytes  digest   = 9;           // see Digest; missing in earlier releases
+//	  bytes  digest   = 9;           // see Digest; missing at version 0
 //	}
 //
 //	message Delta {
@@ -455,7 +455,7 @@ func DecodeSet(b []byte, maxRecords int) (*Set, error) {
 }
 
 // SetRevision returns the owner and the revision of an encoded set without decoding its records. The revision has no
-// hash, and no digest if the owner has an earlier release.
+// hash, and no digest at version 0.
 func SetRevision(b []byte) (Owner, Revision, error) {
 	var m message
 	err := readFields(b, 8, func(n protowire.Number) bool { return n == 4 }, func(f wire.Field) error {

@@ -17,11 +17,11 @@ import (
 // TestWire compares encodings byte by byte. They must never change, because nodes of different
 // releases exchange them.
 func TestWire(t *testing.T) {
-	s := changedSet(NewSet(addr1), []Record{
+	s := bareSet(NewSet(addr1), []Record{
 		{Name: "web", Addr: addr1, TTL: 60, Priority: Master, Weight: 100, Active: true, Duty: DutyActive, Transition: 300, Acted: 299},
 		{Name: "server-01", Addr: addr3, Priority: Origin},
 	}, nil)
-	rds := changedSet(NewSet(addr1), []Record{
+	rds := bareSet(NewSet(addr1), []Record{
 		{Name: "rds", Addr: addr2, TTL: 60, Priority: Master, Weight: 100, Acted: 1, Activated: 2, Static: true, Checked: true},
 	}, nil)
 	const (
@@ -42,7 +42,7 @@ func TestWire(t *testing.T) {
 	}
 	equal("static", rds.Encode(), owner+"1001 1801"+"2219 0a03 726473 1204 0a000002 183c 2001 2864 4801 5002 5801 6001")
 	overWire(t, rds)
-	kinds := changedSet(NewSet(addr1), []Record{
+	kinds := bareSet(NewSet(addr1), []Record{
 		Record{Name: "app", Addr: addr2, TTL: 60, Priority: Master, Weight: 100, Port: 8080}.WithText("\x03a=b\x00"),
 		Record{Name: "www", Addr: addr2, TTL: 60, Priority: Master, Weight: 100}.WithTarget("a.b."),
 	}, nil)
@@ -50,7 +50,7 @@ func TestWire(t *testing.T) {
 		"221b 0a03 617070 1204 0a000002 183c 2001 2864 68903f 7205 03613d6200"+
 		"2217 0a03 777777 1204 0a000002 183c 2001 2864 7a04 612e622e")
 	overWire(t, kinds)
-	next := changedSet(s, nil, []Key{{"server-01", addr3}})
+	next := bareSet(s, nil, []Key{{"server-01", addr3}})
 	d, ok := next.Delta(1)
 	if !ok {
 		t.Fatal("no delta")
@@ -286,6 +286,7 @@ func TestUnknownFields(t *testing.T) {
 		next := changedSet(s, rapid.SliceOfN(genRecord, 1, 3).Draw(rt, "puts"), nil)
 		next.setHeader(rapid.Uint32Range(1, 3).Draw(rt, "protocol"), genUnknown.Draw(rt, "header"))
 		next.complete()
+		next.setHeader(next.protocol, digestField+string(next.digest[:])+next.unknown)
 		d, ok := next.Delta(s.Version())
 		if !ok {
 			rt.Fatal("no delta")

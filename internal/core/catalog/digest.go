@@ -16,25 +16,17 @@ type Digest [sha256.Size]byte
 
 // Revision is what nodes compare to find out which of them has the newer set of an owner.
 //
-// Hash is the 64-bit hash of releases before the digest. It can be forged within seconds, but those releases know
-// nothing else, so all nodes still send it and order by it first. Once no such node is left in any cluster, a release
-// may drop it: Set.hash, item.hash, field 7 of a Delta, and field 3 of Held in package gossip. Nodes of this release
-// work with that one: where both sides have a digest, Same and Apply look at nothing else.
+// Hash has 64 bits and can be forged within seconds, so only the digest tells whether two sets are the same. But 0.11
+// orders the sets of one version by the hash first, and all nodes must agree on that order.
 type Revision struct {
 	Version uint64
 	Hash    uint64
-	Digest  Digest // zero if a node of an earlier release described the set
+	Digest  Digest
 }
 
 // Same reports whether two revisions of one owner's set have the same version and content.
 func (r Revision) Same(other Revision) bool {
-	switch {
-	case r.Version != other.Version:
-		return false
-	case r.Digest != Digest{} && other.Digest != Digest{}:
-		return r.Digest == other.Digest
-	}
-	return r.Hash == other.Hash
+	return r.Version == other.Version && r.Digest == other.Digest
 }
 
 // Newer reports whether r replaces other: by its version, and between equal versions by its content, which is
@@ -86,8 +78,8 @@ func (c *contentSum) digest(protocol uint32, unknown string) Digest {
 	return sha256.Sum256(append(b, unknown...))
 }
 
-// digestField is the tag and length of the digest in the header of a Set or Delta. For earlier releases it is an unknown
-// field, which they keep and pass on. So nodes that got a set from them can verify it all the same.
+// digestField is the tag and length of the digest in the header of a Set or Delta. It is the first of the
+// unknown fields, so the hash covers it.
 var digestField = string(protowire.AppendVarint(protowire.AppendTag(nil, 9, protowire.BytesType), sha256.Size))
 
 // cutDigest splits the unknown fields of a header into the digest, zero if there is none, and the rest.

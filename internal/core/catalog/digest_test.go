@@ -2,31 +2,25 @@ package catalog
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/hex"
-	"maps"
 	"math/bits"
-	"slices"
 	"testing"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"pgregory.net/rapid"
-
-	"murakumo/internal/core/catalog/wire"
 )
 
-// forgedPair returns two sets of one owner at one version with the same 64-bit hash, as a release before the digest
-// publishes them. In the first the record db is active. In the second it is not, and the names of eight more records
+// forgedPair returns two sets of one owner at one version with the same 64-bit hash.
+// In the first the record db is active. In the second it is not, and the names of eight more records
 // were chosen so that the hashes are equal. Finding them took two seconds.
 func forgedPair() (published, forged *Set) {
 	db := rec("db", addr1)
-	published = changedSet(NewSet(addr1), []Record{db}, nil)
+	published = bareSet(NewSet(addr1), []Record{db}, nil)
 	db.Active = false
 	records := []Record{db}
 	for _, name := range []string{"f0-8b77", "f1-1afa3", "f2-1bfc6", "f3-17fb4", "f4-1ec28", "f5-10cbf", "f6-1017b", "f7-76"} {
 		records = append(records, Record{Name: name, Addr: addr1, Priority: Master, Weight: 1})
 	}
-	return published, changedSet(NewSet(addr1), records, nil)
+	return published, bareSet(NewSet(addr1), records, nil)
 }
 
 // TestForgedSet: a set with the 64-bit hash of the published one is recognized as another, so all
@@ -56,7 +50,6 @@ func TestForgedSet(t *testing.T) {
 
 	// The sums of both grow by the same, so a change of the owner does not repair it either.
 	next := changedSet(published, []Record{rec("web", addr1)}, nil)
-	next.completeOwn()
 	d, _ := next.Delta(published.version)
 	if _, err := forged.Apply(deltaOverWire(t, d)); err == nil {
 		t.Error("a delta was applied to the forged set")
@@ -104,144 +97,6 @@ func TestContentSum(t *testing.T) {
 	})
 }
 
-// earlier is a set as a release before the digest holds it: it hashes by 64 bits, keeps the fields of the header that it
-// does not know, and compares nothing else.
-type earlier struct {
-	owner, header, unknown []byte
-	version, hash          uint64
-	records                map[string][]byte // by their first two fields, which are the key
-}
-
-// receive merges a set or a delta, and reports whether it leads to the hash that it announces.
-func (e *earlier) receive(t *rapid.T, b []byte) bool {
-	next := earlier{records: map[string][]byte{}}
-	var announced uint64
-	err := readFields(b, 8, func(n protowire.Number) bool { return n == 4 || n == 8 }, func(f wire.Field) error {
-		switch f.Number {
-		case 1:
-			next.owner = f.Raw
-		case 2:
-			next.version = f.Value
-		case 3:
-			next.header = f.Raw
-		case 4:
-			next.records[keyOf(f.Bytes)] = f.Bytes
-		case 5:
-			if f.Value != e.version {
-				t.Fatalf("a delta from version %d at version %d", f.Value, e.version)
-			}
-		case 7:
-			announced = f.Value
-			all := maps.Clone(e.records)
-			maps.Copy(all, next.records)
-			next.records = all
-		case 8:
-			delete(next.records, string(f.Bytes))
-		}
-		if f.Number > 8 {
-			next.unknown = append(next.unknown, f.Raw...)
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	next.hash = hash64(append(slices.Clone(next.header), next.unknown...))
-	for _, r := range next.records {
-		next.hash += hash64(r)
-	}
-	if announced != 0 && announced != next.hash {
-		return false
-	}
-	if cmp.Or(cmp.Compare(next.version, e.version), cmp.Compare(next.hash, e.hash)) > 0 {
-		*e = next
-	}
-	return true
-}
-
-func keyOf(record []byte) string {
-	n := 0
-	for range 2 {
-		n += protowire.ConsumeFieldValue(2, protowire.BytesType, record[n+1:]) + 1
-	}
-	return string(record[:n])
-}
-
-func (e *earlier) encode() []byte {
-	b := append(slices.Clone(e.owner), number(2, e.version)...)
-	b = append(b, e.header...)
-	type keyed struct {
-		Key
-		b []byte
-	}
-	var all []keyed
-	for _, r := range e.records {
-		rec, _ := decodeRecord(r)
-		all = append(all, keyed{rec.Key(), r})
-	}
-	slices.SortFunc(all, func(a, b keyed) int { return compareKeys(a.Key, b.Key) })
-	for _, r := range all {
-		b = append(b, tagged(4, r.b)...)
-	}
-	return append(b, e.unknown...)
-}
-
-// TestMixedReleases: while a cluster is upgraded, sets and deltas pass between nodes with and without
-// the digest, and all agree on the content and on the 64-bit hash.
-func TestMixedReleases(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		owner := New(Options{Self: addr1})
-		upgraded := rapid.Bool().Draw(t, "the owner is upgraded")
-		last := NewSet(addr1)
-		change := func() *Set {
-			r := genOwn.Draw(t, "record")
-			if !upgraded {
-				last = changedSet(last, []Record{r}, nil)
-				return last
-			}
-			return owner.Update(func(e *Edit) { _ = e.Put(r) }).Own()
-		}
-		old, relay := &earlier{}, New(Options{Self: addr2})
-		for range rapid.IntRange(1, 10).Draw(t, "changes") {
-			own := change()
-			news := own.Encode()
-			if d, ok := own.Delta(old.version); ok && old.version > 0 && rapid.Bool().Draw(t, "as a delta") {
-				news = d.Encode()
-			}
-			if !old.receive(t, news) {
-				t.Fatal("the earlier release refuses a delta")
-			}
-			if old.version != own.version || old.hash != own.hash {
-				t.Fatalf("the earlier release holds version %d, hash %#x, expected %d, %#x", old.version, old.hash, own.version, own.hash)
-			}
-			// The upgraded relay gets it from the earlier release, or as a delta from the owner.
-			m, _ := relay.View().Member(addr1)
-			if m.Set != nil && rapid.Bool().Draw(t, "directly") {
-				if d, ok := own.Delta(m.Set.version); ok {
-					d, err := DecodeDelta(d.Encode(), 0)
-					if err != nil || relay.MergeDelta(d) != Replaced {
-						t.Fatalf("the relay did not take a delta: %v", err)
-					}
-				}
-			} else {
-				s, err := DecodeSet(old.encode(), 0)
-				if err != nil {
-					t.Fatal(err)
-				}
-				relay.Merge(s)
-			}
-			m, _ = relay.View().Member(addr1)
-			if !same(m.Set, own) || !bytes.Equal(m.Set.Encode(), own.Encode()) {
-				t.Fatalf("the relay holds %s, expected %s", describe(m.Set), describe(own))
-			}
-			// And an earlier release gets it from the relay.
-			if next := (&earlier{}); !next.receive(t, m.Set.Encode()) || next.hash != own.hash {
-				t.Fatal("the relay passes on something else")
-			}
-		}
-	})
-}
-
 // TestRevision is about the order of sets that nodes of two releases have to agree on.
 func TestRevision(t *testing.T) {
 	a, b := Digest{1}, Digest{2}
@@ -250,10 +105,8 @@ func TestRevision(t *testing.T) {
 		same, newer bool
 	}{
 		"the version goes first":                   {Revision{2, 1, a}, Revision{1, 9, b}, false, true},
-		"then the hash, as in earlier releases":    {Revision{1, 9, a}, Revision{1, 1, b}, false, true},
+		"then the hash":                            {Revision{1, 9, a}, Revision{1, 1, b}, false, true},
 		"then the digest":                          {Revision{1, 1, b}, Revision{1, 1, a}, false, true},
-		"an earlier release knows the hash alone":  {Revision{1, 1, Digest{}}, Revision{1, 1, a}, true, false},
-		"and tells two by it":                      {Revision{1, 2, Digest{}}, Revision{1, 1, a}, false, true},
 		"a later release may leave the hash out":   {Revision{1, 0, a}, Revision{1, 7, a}, true, false},
 		"and the digest still tells two apart":     {Revision{1, 7, a}, Revision{1, 0, b}, false, true},
 		"two versions with one content are not it": {Revision{2, 1, a}, Revision{1, 1, a}, false, true},

@@ -44,12 +44,15 @@ func changedSet(s *Set, puts []Record, deletes []Key) *Set {
 	}
 	next.version++
 	next.history = s.history.extended(s.version, next.version, slices.Collect(maps.Keys(touched)))
-	if announced, _ := cutDigest(next.unknown); announced != (Digest{}) {
-		next.completeOwn()
-	} else { // as a release before the digest
-		next.complete()
-	}
+	next.completeOwn()
 	return &next
+}
+
+// bareSet is changedSet without the digest in the header, so that the hash depends on the records alone.
+func bareSet(s *Set, puts []Record, deletes []Key) *Set {
+	next := changedSet(s, puts, deletes)
+	next.setHeader(next.protocol, "")
+	return next
 }
 
 // content returns the records of a set by key.

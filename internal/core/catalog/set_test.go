@@ -93,7 +93,7 @@ func TestHashIsOfTheContent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := NewSet(addr1)
 		for range rapid.IntRange(0, 10).Draw(t, "steps") {
-			a = changedSet(a, rapid.SliceOfN(genRecord, 0, 2).Draw(t, "puts"), rapid.SliceOfN(genKey, 0, 2).Draw(t, "deletes"))
+			a = bareSet(a, rapid.SliceOfN(genRecord, 0, 2).Draw(t, "puts"), rapid.SliceOfN(genKey, 0, 2).Draw(t, "deletes"))
 		}
 		b := NewSet(addr1)
 		for r := range a.Records() {
@@ -103,7 +103,7 @@ func TestHashIsOfTheContent(t *testing.T) {
 		if a.hash != b.hash || a.digest != b.digest {
 			t.Fatalf("hash %#x, digest %x, of the same records at once %#x, %x", a.hash, a.digest, b.hash, b.digest)
 		}
-		c := changedSet(a, []Record{genRecord.Draw(t, "more")}, nil)
+		c := bareSet(a, []Record{genRecord.Draw(t, "more")}, nil)
 		if same := maps.Equal(content(a), content(c)); (a.hash == c.hash) != same || (a.digest == c.digest) != same {
 			t.Fatalf("hashes %#x and %#x of\n%v and\n%v", a.hash, c.hash, content(a), content(c))
 		}
@@ -205,8 +205,8 @@ func TestApplyRefuses(t *testing.T) {
 	otherOwner.version = 1
 	otherLength := *d
 	otherLength.length++
-	otherHash := *d
-	otherHash.hash++
+	otherDigest := *d
+	otherDigest.unknown = otherLife.unknown
 	for what, tt := range map[string]struct {
 		s    *Set
 		d    *Delta
@@ -218,7 +218,7 @@ func TestApplyRefuses(t *testing.T) {
 		"other owner":                     {otherOwner, d, ErrOtherBase},
 		"same version in another life":    {otherLife, d, ErrMismatch},
 		"length is not what is announced": {base, &otherLength, ErrMismatch},
-		"hash is not what is announced":   {base, &otherHash, ErrMismatch},
+		"digest is not what is announced": {base, &otherDigest, ErrMismatch},
 	} {
 		t.Run(what, func(t *testing.T) {
 			got, err := tt.s.Apply(tt.d)

@@ -28,7 +28,7 @@ func listRecords(c *call) error {
 	if err := show(c, records, err, control.TableText); err != nil || c.has("json") {
 		return err
 	}
-	// Scripts read the table, so this is a message. A daemon of an earlier release knows no problems.
+	// Scripts read the table, so this is a message.
 	if found, err := c.client.Problems(c.ctx); err == nil && len(found) > 0 {
 		return c.note(doctor.Summary(found))
 	}

@@ -191,8 +191,5 @@ func (h *handler) status(_ http.ResponseWriter, r *http.Request) (any, error) {
 // Status returns the cluster at a glance.
 func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	err = c.call(ctx, readTimeout, http.MethodGet, "/v1/status", nil, &s)
-	if KindOf(err) == NotFound {
-		err = Errorf(NotFound, "the daemon runs an earlier release, which has no status: use mrkmctl list, or run systemctl restart murakumo")
-	}
 	return s, err
 }

@@ -23,7 +23,7 @@ type History struct {
 	// Missing are the nodes that did not send their journals.
 	Missing   []string   `json:"missing"`
 	Incidents []Incident `json:"incidents"` // the oldest first
-	// Periods are the times in which a subject was down or degraded, the oldest first. An earlier release sends none.
+	// Periods are the times in which a subject was down or degraded, the oldest first.
 	Periods []availability.Period `json:"periods"`
 	// Uptimes are those of the subjects of which something is known.
 	Uptimes []Uptime `json:"uptimes"`

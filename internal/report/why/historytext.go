@@ -39,21 +39,9 @@ func (i *Incident) mayHaveHarmed() bool {
 	return i.Out+i.Degraded+i.Halted > 0 || i.Unsure || i.Removed
 }
 
-// periods returns those of the history. Of an earlier release, they are its outages.
-func (h History) periods() []availability.Period {
-	if h.Periods != nil {
-		return h.Periods
-	}
-	var all []availability.Period
-	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 }) {
-		all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.Begin.Add(seconds(i.Out))})
-	}
-	return all
-}
-
 // countOutages counts a time in which several subjects were down once, and an outage with an unknown part, too.
 func (h History) countOutages() int {
-	all := slices.Clone(h.periods())
+	all := slices.Clone(h.Periods)
 	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 && i.Times == 1 && i.Subjects == nil }) {
 		all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.End})
 	}
@@ -64,8 +52,8 @@ func (h History) countOutages() int {
 // sum returns what clients have noticed.
 func (h History) sum() string {
 	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
-	outages, down := availability.Total(h.periods(), availability.Down, h.Until)
-	_, degraded := availability.Total(h.periods(), availability.Degraded, h.Until)
+	outages, down := availability.Total(h.Periods, availability.Down, h.Until)
+	_, degraded := availability.Total(h.Periods, availability.Degraded, h.Until)
 	mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Out > 0 })
 	mayBeMore := has(func(i Incident) bool { return i.Unsure && i.Out+i.Degraded == 0 })
 	var parts []string
