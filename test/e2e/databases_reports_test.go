@@ -40,15 +40,15 @@ func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time, b
 	trial.BlindSpots = d.blindSpots(told.during, before, after)
 	ruling, stall := judge.Rule(trial), w.stalls.take()
 	d.reports.Add(ruling)
+	if stall < harmfulStall {
+		d.wrongReports.Note(len(ruling.Wrong) > 0)
+	}
 	if len(ruling.Wrong) == 0 {
 		return
 	}
 	d.note(t, "WRONG REPORT after %s, with a longest stall of %.1f s: %v\n%s",
 		d.kind, stall.Seconds(), ruling.Wrong, asked.mrkmctl(t, "why", "db", "--since", since.Format(time.RFC3339)))
 	d.note(t, "%s has recorded:\n%s", after.name, after.recordedStates(t, since.Add(-time.Minute)))
-	if stall < harmfulStall {
-		d.wrongReports++
-	}
 }
 
 // recordedStates returns the states in the journal of a host, a line each. The history is made of them, and does not list them.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/testkit/rate"
 	"murakumo/test/e2e/judge"
 )
 
@@ -19,9 +20,9 @@ type tally struct {
 	copies       int                 // how often a host kept its old data aside and copied others
 	outcomes     map[string]*outcome // by kind of fault
 	reports      judge.Ruling
-	wrongReports int      // faults after which a report was wrong, although the machine did not stand still
-	kind         string   // of the present fault
-	story        []string // of one cluster
+	wrongReports rate.Count // of the faults in which the machine did not stand still
+	kind         string     // of the present fault
+	story        []string   // of one cluster
 }
 
 // outcome is what all faults of one kind have cost.
@@ -73,7 +74,7 @@ func (c *tally) add(other tally) {
 	c.rows += other.rows
 	c.excused += other.excused
 	c.copies += other.copies
-	c.wrongReports += other.wrongReports
+	c.wrongReports.Add(other.wrongReports)
 	c.reports.Add(other.reports)
 	for kind, o := range other.outcomes {
 		c.outcomeOf(kind).add(o)

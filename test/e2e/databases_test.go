@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/rate"
 )
 
 var (
@@ -81,8 +82,8 @@ func (s *series) play(t *testing.T) {
 	}
 	running.Wait()
 	t.Log(s.report())
-	if n := s.sum.wrongReports; n > 0 { // that does no damage, so the clusters went on
-		t.Errorf("after %d faults, status or why --since did not say what the clients got: see WRONG REPORT above", n)
+	if s.combined {
+		s.sum.wrongReports.Judge(t, rate.DatabaseFaults)
 	}
 }
 

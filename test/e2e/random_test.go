@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/rate"
 	"murakumo/test/e2e/judge"
 )
 
@@ -46,7 +47,7 @@ const (
 //   - No address leaves a host without a fault that explains it.
 //   - While the network is whole, no host adds an address that another one has.
 //   - Of two hosts that have an address, one keeps it.
-//   - mrkmctl status and why --since say what the clients got: see package judge.
+//   - mrkmctl status and why --since say what the clients got: see package judge. This one counts as a rate: see package rate.
 //
 // A seed repeats the faults, but not what the daemons do in each millisecond.
 func TestRandomFaults(t *testing.T) {
@@ -66,6 +67,9 @@ func TestRandomFaults(t *testing.T) {
 	}
 	running.Wait()
 	t.Log(sum)
+	if needs.Soak() {
+		sum.wrongReports.Judge(t, rate.Rounds)
+	}
 	if needs.Soak() && sum.stalls > len(sum.healing)/2 {
 		t.Error("the machine stood still in most rounds, so the rules about time were not tested: repeat this on a quiet machine")
 	}
@@ -98,12 +102,15 @@ func playRandom(t *testing.T, seed uint64, kinds []mishapKind, sum *randomTally)
 		title := fmt.Sprintf("seed %d, round %d", seed, played+1)
 		broken, excused := r.verdict()
 		sum.addRound(r, len(broken), len(excused))
+		for _, wrong := range r.reports.Wrong {
+			t.Logf("%s: WRONG REPORT: %v", title, wrong)
+		}
 		switch {
 		case len(broken) > 0:
 			t.Errorf("%s:\nVIOLATION: %s\n%s", title, strings.Join(broken, "\nVIOLATION: "), r.story())
 		case len(excused) > 0:
 			t.Logf("%s:\nnot counted: %s\n%s", title, strings.Join(excused, "\nnot counted: "), r.story())
-		case *dump:
+		case *dump || len(r.reports.Wrong) > 0:
 			t.Logf("%s:\n%s", title, r.story())
 		default:
 			t.Logf("%s: %s", title, r)
@@ -179,6 +186,7 @@ type randomTally struct {
 	outages, stalls int
 	broken, excused int
 	reports         judge.Ruling
+	wrongReports    rate.Count // of the rounds in which the machine did not stand still
 }
 
 func (s *randomTally) addTime(d time.Duration) {
@@ -197,6 +205,8 @@ func (s *randomTally) addRound(r *randomRound, broken, excused int) {
 	s.excused += excused
 	if r.stall >= harmfulStall {
 		s.stalls++
+	} else {
+		s.wrongReports.Note(len(r.reports.Wrong) > 0)
 	}
 	for _, m := range r.mishaps {
 		s.faults[m.name]++

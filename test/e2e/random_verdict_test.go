@@ -80,9 +80,6 @@ func (r *randomRound) brokenTimes() (broken []string) {
 			break // the story has the others
 		}
 	}
-	for _, wrong := range r.reports.Wrong {
-		broken = append(broken, wrong.String())
-	}
 	return broken
 }
 

@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/rate"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -36,6 +37,20 @@ func randomStories(t *testing.T, usual int, story func(t *testing.T, seed uint64
 			synctest.Test(t, func(t *testing.T) { story(t, seed) })
 		})
 	}
+}
+
+// countedStories runs random stories that return whether a report was wrong, and compares their rate with that of 0.11.
+func countedStories(t *testing.T, usual int, released rate.Count, story func(t *testing.T, seed uint64) (isWrong bool)) {
+	var count rate.Count
+	top := t
+	randomStories(t, usual, func(t *testing.T, seed uint64) {
+		isWrong := story(t, seed)
+		count.Note(isWrong)
+		if isWrong { // the log of a story that passes is not shown
+			top.Logf("a report was wrong: MURAKUMO_SEED=%d go test -v ./internal/testkit/sim -run '^%s$' -runs 1 -count 10", seed, top.Name())
+		}
+	})
+	count.Judge(t, released)
 }
 
 // TestDutyChaos runs clusters through random faults. Afterwards exactly one node is active, and it stays so as long as

@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/rate"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -23,16 +24,17 @@ import (
 // `go test -run TestRandomNight -runs 1000` runs more clusters.
 func TestRandomNight(t *testing.T) {
 	needs.Long(t)
-	randomStories(t, needs.Size(len(nightSetups), len(nightSetups), 100), func(t *testing.T, seed uint64) {
+	countedStories(t, needs.Size(len(nightSetups), len(nightSetups), 100), rate.Nights, func(t *testing.T, seed uint64) bool {
 		setup := nightSetups[seed%uint64(len(nightSetups))]
 		n := newNight(t, setup, setup.layouts[seed/4%uint64(len(setup.layouts))], seed%4 > 0, seed)
 		defer n.Stop()
-		n.pass()
+		return n.pass()
 	})
 }
 
-// pass makes some random changes, and then repairs all faults.
-func (n *night) pass() {
+// pass makes some random changes, and then repairs all faults. It returns whether a report was wrong.
+func (n *night) pass() bool {
+	n.isRandom = true
 	for range 8 {
 		n.change()
 		n.watch(n.pause())
@@ -47,6 +49,7 @@ func (n *night) pass() {
 	}
 	n.watch(15 * time.Second)
 	n.judgeHistory()
+	return n.isWrong
 }
 
 // trouble is a kind of fault, as the story of a failed test has it.
@@ -134,6 +137,8 @@ type night struct {
 	candidates []*sim.Host
 	isOfName   bool // see nightnames_test.go
 	begin      time.Time
+	// A wrong report fails a written story. A random one only counts it.
+	isRandom, isWrong bool
 
 	mu     sync.Mutex // guards what follows
 	faults []*nightFault
@@ -176,7 +181,7 @@ func newNight(t *testing.T, setup nightSetup, size layout, isTested bool, seed u
 	t.Cleanup(func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if t.Failed() {
+		if t.Failed() || n.isWrong {
 			t.Log("\n" + strings.Join(n.story, "\n") + "\n\n" + journalsOf(n.Cluster))
 		}
 	})

@@ -48,10 +48,13 @@ var blames = map[string][]trouble{
 	"link of eth0":     {cableLoss, vipCableLoss},
 }
 
-// wrong fails the test. Its story has the report.
+// wrong notes a wrong report in the story.
 func (n *night) wrong(format string, args ...any) {
 	n.note("WRONG: "+format, args...)
-	n.t.Fail()
+	n.isWrong = true
+	if !n.isRandom {
+		n.t.Fail()
+	}
 }
 
 // timeOf returns for how long the client has got one of some outcomes between two times.

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/rate"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -315,10 +316,10 @@ func TestOutageOutlastsItsWitness(t *testing.T) {
 // TestRandomNightOfName is [TestRandomNight] for such a name.
 func TestRandomNightOfName(t *testing.T) {
 	needs.Long(t)
-	randomStories(t, needs.Size(3, 3, 60), func(t *testing.T, seed uint64) {
+	countedStories(t, needs.Size(3, 3, 60), rate.NightsOfNames, func(t *testing.T, seed uint64) bool {
 		n := newNight(t, nameSetup, anyLayout[seed%uint64(len(anyLayout))], false, seed)
 		defer n.Stop()
-		n.pass()
+		return n.pass()
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/rate"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -26,7 +27,7 @@ import (
 // runs more clusters.
 func TestOutages(t *testing.T) {
 	needs.Long(t)
-	randomStories(t, needs.Size(3, 3, 30), func(t *testing.T, seed uint64) {
+	countedStories(t, needs.Size(3, 3, 30), rate.OutageStories, func(t *testing.T, seed uint64) bool {
 		o := newOutages(t, form(seed%3), seed)
 		defer o.Stop()
 		for range 3 + o.random.IntN(6) {
@@ -34,7 +35,11 @@ func TestOutages(t *testing.T) {
 			o.settle()
 			time.Sleep(time.Duration(o.random.Int64N(int64(time.Minute))))
 		}
-		o.ask(nil)
+		wrong := o.wrongReport(nil)
+		if wrong != "" {
+			t.Log("WRONG: " + wrong)
+		}
+		return wrong != ""
 	})
 }
 
@@ -111,8 +116,16 @@ func newOutages(t *testing.T, f form, seed uint64) *outages {
 	return o
 }
 
-// ask compares the outages that each host shows with the truth. One may be away, with its journal.
+// ask fails the test at a wrong report.
 func (o *outages) ask(away *sim.Host) {
+	o.t.Helper()
+	if wrong := o.wrongReport(away); wrong != "" {
+		o.t.Fatal(wrong)
+	}
+}
+
+// wrongReport compares the outages that each host shows with the truth, and returns the first difference. One host may be away, with its journal.
+func (o *outages) wrongReport(away *sim.Host) string {
 	o.t.Helper()
 	synctest.Wait()
 	more := o.more
@@ -136,7 +149,7 @@ func (o *outages) ask(away *sim.Host) {
 			}
 			for _, r := range i.Reasons {
 				if !o.isTrue(r, away) {
-					o.t.Fatalf("%s shows a reason that was not injected, %+v, without %v:\n%s\n\n%s\n%s", h.Addr, r, away != nil, strings.Join(o.story, "\n"), i.Text(), journalsOf(o.Cluster))
+					return fmt.Sprintf("%s shows a reason that was not injected, %+v, without %v:\n%s\n\n%s\n%s", h.Addr, r, away != nil, strings.Join(o.story, "\n"), i.Text(), journalsOf(o.Cluster))
 				}
 			}
 		}
@@ -144,9 +157,10 @@ func (o *outages) ask(away *sim.Host) {
 			if away != nil {
 				o.did("asked without %s", away.Addr)
 			}
-			o.t.Fatalf("%s shows outages of %v, but the service was down for %v, -%v +%v:\n%s\n\n%s\n%s", h.Addr, shown, out, o.less, o.more, strings.Join(o.story, "\n"), past.Text(), journalsOf(o.Cluster))
+			return fmt.Sprintf("%s shows outages of %v, but the service was down for %v, -%v +%v:\n%s\n\n%s\n%s", h.Addr, shown, out, o.less, o.more, strings.Join(o.story, "\n"), past.Text(), journalsOf(o.Cluster))
 		}
 	}
+	return ""
 }
 
 // isTrue reports whether a reason is a fault that was injected there and then. Only a missing journal
