@@ -42,13 +42,22 @@ func TestOddNames(t *testing.T) {
 	}
 }
 
+// TestNamesThatNeedQuotes: in mysql -e "…", a shell would run a name in backticks.
+func TestNamesThatNeedQuotes(t *testing.T) {
+	for _, row := range []Row{{"my-app", "reboot"}, {"shop", "2fa"}, {"shop", "größe"}} {
+		if statement := string(convertTable(row).statement); strings.Contains(statement, "`") {
+			t.Errorf("the statement for %q is %s", row, statement)
+		}
+	}
+}
+
 func TestManyFindings(t *testing.T) {
 	var rows []Row
 	for i := range 100 {
 		rows = append(rows, Row{"shop", fmt.Sprint("t", i)})
 	}
 	err := answering(MySQL, rows...).RefuseAdoption(t.Context())
-	if err == nil || !strings.Contains(err.Error(), ", and more is not") || !strings.HasSuffix(err.Error(), " ENGINE = InnoDB") {
+	if err == nil || !strings.Contains(err.Error(), ", and more is not") || !strings.Contains(err.Error(), " ENGINE = InnoDB. Then rebuild each replica") {
 		t.Errorf("the refusal has no whole statements, or hides that there are more: %v", err)
 	}
 	all, _ := answering(PostgreSQL, Row{"one", "public", "a"}, Row{"two", "public", "b"}).Faults(t.Context())

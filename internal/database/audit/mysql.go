@@ -22,8 +22,9 @@ const outsideInnoDB = userTables + " AND engine NOT IN ('InnoDB', 'BLACKHOLE', '
 var (
 	tablesOutsideInnoDB       = Query{SQL: outsideInnoDB + " ORDER BY 1, 2" + limit}
 	tablesWithoutTransactions = Query{SQL: userTables + " AND engine IN ('MyISAM', 'Aria', 'MEMORY') ORDER BY 1, 2" + limit}
-	// A primary that fails loses the rows of MEMORY, too, so a copy without them is no worse.
-	tablesEmptiedByClone = Query{SQL: outsideInnoDB + " AND engine <> 'MEMORY' ORDER BY 1, 2" + limit}
+	// A primary that fails loses the rows of MEMORY, too, so a copy without them is no worse. It has no
+	// limit, because any of them can be the one with rows.
+	tablesEmptiedByClone = Query{SQL: outsideInnoDB + " AND engine <> 'MEMORY' ORDER BY 1, 2"}
 )
 
 // accountsAboveReadOnly returns the name and the host of each remote account that ignores read_only,
@@ -40,10 +41,11 @@ var accountsAboveReadOnly = Query{SQL: `WITH RECURSIVE remote (user, host) AS (
  WHERE cast(json_value(priv, '$.access') AS unsigned) & if(json_value(priv, '$.version_id') >= 101100, 1 << 33, 1 << 33 | 1 << 15)
  ORDER BY 1, 2` + limit}
 
-// EmptiedByClone returns the names of the tables that a new copy of MySQL has without their rows,
-// for a sentence. It returns "" if the copy is complete.
-func (s Server) EmptiedByClone(ctx context.Context) (string, error) {
+// EmptiedByClone returns the names of the tables whose rows a new copy of MySQL lacks, for a sentence.
+// It returns "" if the copy is complete. isEmptyOnDonor gets the quoted name of a table.
+func (s Server) EmptiedByClone(ctx context.Context, isEmptyOnDonor func(table string) bool) (string, error) {
 	rows, err := s.Ask(ctx, tablesEmptiedByClone)
+	rows = slices.DeleteFunc(rows, func(row Row) bool { return isEmptyOnDonor(quotedTable(row)) })
 	if len(rows) == 0 {
 		return "", err
 	}
@@ -51,10 +53,9 @@ func (s Server) EmptiedByClone(ctx context.Context) (string, error) {
 }
 
 // People also paste a statement into a shell, as in mysql -e "…". So it has only these characters of
-// a name as they are, and backticks only where it needs them.
+// a name as they are, and never a backtick.
 var (
 	isBareName     = regexp.MustCompile(`^[A-Za-z]\w*$`).MatchString
-	isPlainName    = regexp.MustCompile(`^[\pL\w-]+$`).MatchString
 	isPlainAccount = regexp.MustCompile(`^[\pL\w.:/%-]*$`).MatchString
 )
 
@@ -62,17 +63,15 @@ func convertTable(row Row) finding {
 	const before, after = "ALTER TABLE ", " ENGINE = InnoDB"
 	schema, name := row[0], row[1]
 	found := finding{name: shell.Shown(schema + "." + name)}
-	quoted := backticks(schema) + "." + backticks(name)
-	switch {
-	case isBareName(schema) && isBareName(name): // no word beside the period is a keyword
+	if isBareName(schema) && isBareName(name) { // no word beside the period is a keyword
 		found.statement = shell.Trusted(before + schema + "." + name + after)
-	case isPlainName(schema) && isPlainName(name):
-		found.statement = shell.Trusted(before + quoted + after)
-	default:
-		found.statement = withHexName(before, quoted, after)
+	} else {
+		found.statement = withHexName(before, quotedTable(row), after)
 	}
 	return found
 }
+
+func quotedTable(row Row) string { return backticks(row[0]) + "." + backticks(row[1]) }
 
 func revokePrivilege(row Row) finding {
 	parts := []string{row[0], row[1]}

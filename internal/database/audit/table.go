@@ -34,7 +34,7 @@ var table = []reliance{
 		fault: problem.DefineFault[findings](problem.FaultRow{
 			Code: "mysql-not-innodb", Title: "MySQL has tables outside of InnoDB",
 			Reason: "the engine of {names} is not InnoDB, so a copy of the data leaves out the rows",
-			Remedy: "Run there: {statements}",
+			Remedy: "Run there: {statements}. Then rebuild each replica, because an earlier copy may have left out these rows.",
 		}),
 	},
 	{

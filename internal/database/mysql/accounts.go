@@ -63,7 +63,7 @@ func (a *accounts) ensureBase(ctx context.Context, c *session) error {
 		createSchema.with(),
 		createPromotionTable.with(),
 		("CREATE USER IF NOT EXISTS "+anyHostAccount+" IDENTIFIED BY ?"+neverExpires).with(sharedAccount, replicationPassword(key)),
-		("GRANT REPLICATION SLAVE" + c.either("", ", BACKUP_ADMIN") + " ON *.* TO " + anyHostAccount).with(sharedAccount),
+		("GRANT REPLICATION SLAVE" + c.either("", ", BACKUP_ADMIN, SELECT") + " ON *.* TO " + anyHostAccount).with(sharedAccount),
 		template("CREATE USER IF NOT EXISTS ?@localhost IDENTIFIED BY ?"+neverExpires).with(daemonAccount, localPassword(key)),
 		template("GRANT ALL PRIVILEGES ON *.* TO ?@localhost WITH GRANT OPTION").with(daemonAccount),
 	); err != nil {

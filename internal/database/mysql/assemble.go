@@ -99,7 +99,7 @@ func assembleReplication(s *Server) {
 		install:         s.install,
 		primaryProblems: s.primaryProblems,
 	}
-	s.comparison = &comparison{opts: &s.Options, dir: s.dir, tasks: s.tasks}
+	s.comparison = &comparison{opts: &s.Options, dir: s.dir, tasks: s.tasks, connector: s.connector}
 	s.scheduler = &scheduler{
 		opts:            &s.Options,
 		install:         s.install,

@@ -131,7 +131,10 @@ func TestCloneOfMySQL(t *testing.T) {
 	c.AwaitSettled(0)
 	one, two := c.Hosts[0], c.Hosts[1]
 	primary, replica := one.Server.(testServer), two.Server.(testServer)
-	for _, x := range []string{"CREATE DATABASE test", "CREATE TABLE test.legacy (n int) ENGINE = MyISAM", "INSERT INTO test.legacy VALUES (7)"} {
+	for _, x := range []string{
+		"CREATE DATABASE test", "CREATE TABLE test.legacy (n int) ENGINE = MyISAM", "INSERT INTO test.legacy VALUES (7)",
+		"CREATE TABLE test.`no rows?` (n int) ENGINE = MyISAM",
+	} {
 		primary.must(t, x)
 	}
 	replica.must(t, "SET PERSIST max_connect_errors = 4711")
@@ -167,6 +170,9 @@ func TestCloneOfMySQL(t *testing.T) {
 	await(func(s rules.State) bool {
 		return s.Server.Up && s.Task.Kind == rules.NoTask && emptiedTables.In(s.Differs()) && !s.Data.Assessment.Usable
 	})
+	if reason := two.Runner.State().Differs().String(); !strings.Contains(reason, "the rows of test.legacy, because") {
+		t.Errorf("only one table has rows: %s", reason)
+	}
 	if own() != before {
 		t.Error("the copy has changed the settings or the certificate")
 	}
@@ -174,8 +180,9 @@ func TestCloneOfMySQL(t *testing.T) {
 		t.Errorf("a later copy may delete the rows in %v", aside)
 	}
 
-	t.Log("the operator follows the advice")
+	t.Log("the operator follows the advice, and a new table has no rows")
 	primary.mend(t, primary.audit(t))
+	primary.must(t, "CREATE TABLE test.unused (n int) ENGINE = MyISAM")
 	two.Runner.Rebuild()
 	await(func(s rules.State) bool { return s.Data.Assessment.Grade == rules.Intact })
 	c.AwaitSettled(0)

@@ -66,6 +66,8 @@ func (t serverThread) mayCommit() bool {
 	isInLongStep := slices.Contains([]string{
 		"sending data", "writing to net", "sending to client", "creating sort index", "user sleep", "user lock",
 		"copy to tmp table", "altering table",
+		// A statement that changes rows leaves these states before it commits.
+		"update", "updating", "searching rows for update", "reading file", "reading from net",
 	}, t.state)
 	return !hasNoStatement && !isIdleApplier && !isInLongStep && !t.waitsForTable()
 }

@@ -2,8 +2,10 @@ package mysql
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,6 +39,36 @@ func TestCommitTracker(t *testing.T) {
 		if got := tracker.advance(st, commits, now); got.Offset != poll.want {
 			t.Errorf("poll %d: committed up to %d, want %d", i, got.Offset, poll.want)
 		}
+	}
+}
+
+// TestFloorDuringLongUpdate: a statement that still changes rows does not hide the commits of others.
+func TestFloorDuringLongUpdate(t *testing.T) {
+	s, _ := newAlone(t, func() []netip.Addr { return nil })
+	c, err := s.connector.connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var updating sync.WaitGroup
+	defer updating.Wait()
+	defer c.close()
+	if err := c.exec(t.Context(), "CREATE DATABASE test", "CREATE TABLE test.numbers (n int)", "BEGIN", "INSERT INTO test.numbers VALUES (1)"); err != nil {
+		t.Fatal(err)
+	}
+	other := s.client(t, credentials{name: "root"})
+	updating.Go(func() { _ = other("UPDATE test.numbers SET n = 2") }) // it waits for the row
+	if err := needs.Poll(func() error {
+		if found, err := c.threads(t.Context(), serverThread.mayWaitForRow); len(found) == 0 {
+			return fmt.Errorf("no statement waits: %v", err)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	var st database.Status
+	st.Position = database.Position{Timeline: 1, Offset: 2}
+	if got, err := new(commitTracker).read(t.Context(), c, st); err != nil || got.Offset == 0 {
+		t.Errorf("committed up to %v: %v", got.Position, err)
 	}
 }
 

@@ -128,7 +128,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 	if _, err := cp.replica.halt(ctx, ""); err != nil {
 		return err
 	}
-	return cp.noteEmptiedTables(ctx)
+	return cp.noteEmptiedTables(ctx, from)
 }
 
 // killLeftovers kills the programs of an earlier copy. They outlive a killed daemon, and would

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
@@ -20,15 +21,17 @@ import (
 // comparison compares the transactions of a replica with those of its primary. It needs no response
 // of that primary, which may be dead when it matters.
 type comparison struct {
-	opts  *Options
-	dir   *datadir.Dir
-	tasks *tasks
+	opts      *Options
+	dir       *datadir.Dir
+	tasks     *tasks
+	connector *connector
 
 	mu       sync.Mutex // guards the fields below; not held while a disk or the server works
 	known    reference
 	saved    reference     // the content of the file
 	isLoaded bool          // the file was read
 	scanning chan struct{} // closed when the search in the binary log ends; nil: there is none
+	failedAt time.Time     // when a search last could not read the log
 	// written is the result of a search that has found changed rows, during writtenRun of the server.
 	written    problem.Faults
 	writtenRun string
@@ -40,7 +43,7 @@ type reference struct {
 	// ID of a replica are all from before that primary's promotion.
 	Timeline uint64 `json:"timeline"`
 	GTIDSet  string `json:"gtids"`
-	// Searched is the GTID set of this replica when a search last found no changed rows.
+	// Searched is the GTID set of this replica when a search last found no changed rows, and had no error.
 	Searched string `json:"searched,omitempty"`
 }
 
@@ -139,32 +142,44 @@ func (cm *comparison) result(run string) (written problem.Faults, scanning <-cha
 	return written, cm.scanning
 }
 
+// searchRest is how long after a failed search the next one begins, unless the server is halted.
+const searchRest = time.Minute
+
 // startSearch reads the binary log in the background, because that can take seconds.
 func (cm *comparison) startSearch(search writeSearch, st database.Status) {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	if cm.scanning != nil {
+	if cm.scanning != nil || time.Since(cm.failedAt) < searchRest {
 		return
 	}
 	done := make(chan struct{})
 	cm.scanning = done
 	cm.tasks.group.Go(func() {
 		defer close(done)
-		changesRows := search.run(cm.tasks.ctx)
+		changesRows, err := search.run(cm.tasks.ctx, cm.connector)
+		if err != nil {
+			cm.opts.Log.Debug("database: cannot search the binary log for writes on this replica", "alias", cm.opts.Alias, "error", err)
+		}
 		cm.mu.Lock()
 		defer cm.mu.Unlock()
 		cm.scanning = nil
 		if changesRows {
 			cm.writtenRun = st.RunID
 			cm.written = changedRows.With(ownWrites{Transactions: search.transactions, Advice: cm.opts.RebuildAdvice()})
-		} else if cm.tasks.ctx.Err() == nil {
+		} else if err == nil {
 			cm.known.Searched = st.GTIDSet
+		} else {
+			cm.failedAt = time.Now()
 		}
 	})
 }
 
-// awaitSearch completes the finding of a halted server, whose report may decide a takeover.
+// awaitSearch completes the finding of a halted server, whose report may decide a takeover. It
+// repeats a failed search once. A log that stays unreadable proves nothing, and stops no takeover.
 func (cm *comparison) awaitSearch(ctx context.Context, c *session, st database.Status) (problem.Faults, error) {
+	cm.mu.Lock()
+	cm.failedAt = time.Time{}
+	cm.mu.Unlock()
 	for {
 		if _, scanning := cm.result(st.RunID); scanning != nil { // it may have begun before the last transactions
 			select {

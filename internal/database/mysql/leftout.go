@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"murakumo/internal/database"
 	"murakumo/internal/lib/shell"
 )
 
@@ -18,12 +19,25 @@ import (
 var ownFiles = []string{"mysqld-auto.cnf", "*.pem", "*.crt", "*.key", "*.crl"}
 
 // noteEmptiedTables records in a new copy of MySQL that it lacks the rows of tables outside of InnoDB.
-// Its GTIDs are those of the primary all the same. Nobody knows whether such a table had rows.
-func (cp *copier) noteEmptiedTables(ctx context.Context) error {
+// Its GTIDs are those of the primary all the same. The data do not count before this has succeeded:
+// Receive keeps the marker of a copy until then.
+//
+// The donor is asked after the copy, so that it shows rows from just before it. If it has lost rows
+// since, this host empties the table, too, or fails to apply their deletion.
+func (cp *copier) noteEmptiedTables(ctx context.Context, from database.Source) error {
 	if cp.install.maria {
 		return nil
 	}
-	names, err := cp.connector.audited().EmptiedByClone(ctx)
+	asking, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	port := parseConnInfo(from.ConnInfo).port
+	donor, unreachable := cp.connector.dialPeer(asking, from.Host, port, cp.connector.passwordFor(asking, from))
+	if unreachable == nil {
+		defer donor.close()
+	}
+	names, err := cp.connector.audited().EmptiedByClone(ctx, func(table string) bool {
+		return unreachable == nil && donor.provesEmpty(ctx, table)
+	})
 	if err != nil {
 		return fmt.Errorf("look for tables that the copy has left out: %w", err)
 	}
@@ -31,6 +45,14 @@ func (cp *copier) noteEmptiedTables(ctx context.Context) error {
 		return nil
 	}
 	return cp.dir.Write(cp.filters.markerFile(), emptiedMarker+names)
+}
+
+// provesEmpty reports whether the server responds that a table has no rows. The name is quoted.
+func (c *session) provesEmpty(ctx context.Context, table string) bool {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	_, rows, err := c.query(ctx, template("SELECT 1 FROM "+table+" LIMIT 1"))
+	return err == nil && len(rows) == 0
 }
 
 // emptiedMarker begins the marker file of such a copy. The names of the tables follow.

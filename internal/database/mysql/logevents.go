@@ -23,7 +23,6 @@ const firstEventAt = 4
 const (
 	queryEvent    = 2
 	stopEvent     = 3   // ends the last file when the server shuts down
-	commitEvent   = 16  // ends a transaction of InnoDB
 	tableMapEvent = 19  // precedes changed rows
 	gtidEvent     = 162 // MariaDB: begins a transaction, and has its GTID
 	gtidListEvent = 163 // MariaDB: begins a file, and lists the GTIDs before it

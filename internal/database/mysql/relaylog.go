@@ -197,14 +197,14 @@ func endsWithShutdown(ctx context.Context, c *session, r replicaStatus) bool {
 	return false
 }
 
-// relayEvent is an event of MariaDB's relay log, as the server describes it.
-type relayEvent struct {
+// logEvent is an event of a relay log or a binary log, as the server describes it.
+type logEvent struct {
 	coordinates
 	kind, info string
 }
 
-// gtid returns the GTID of an event of the kind Gtid, whose info is like "BEGIN GTID 0-1-5 cid=7".
-func (e relayEvent) gtid() (g gtid, err error) {
+// gtid returns the GTID of MariaDB's event of the kind Gtid, whose info is like "BEGIN GTID 0-1-5 cid=7".
+func (e logEvent) gtid() (g gtid, err error) {
 	_, text, _ := strings.Cut(e.info, "GTID ")
 	_, err = fmt.Sscanf(text, "%d-%d-%d", &g.domain, &g.server, &g.number)
 	return g, err
@@ -215,7 +215,7 @@ var errRelayLogGone = errors.New("the relay log is gone")
 
 // walkRelayLog calls do for each event after the position up to which MariaDB has committed, until
 // do returns false. The server reads the files, because they can be encrypted.
-func walkRelayLog(ctx context.Context, c *session, r replicaStatus, do func(relayEvent) bool) error {
+func walkRelayLog(ctx context.Context, c *session, r replicaStatus, do func(logEvent) bool) error {
 	files, err := pendingRelayLogs(ctx, c, r)
 	if err != nil {
 		return err
@@ -235,7 +235,7 @@ func walkRelayLog(ctx context.Context, c *session, r replicaStatus, do func(rela
 				return withoutMessage(err)
 			}
 			for _, row := range rows {
-				if !do(relayEvent{coordinates: coordinates{file: name, at: number(row[1])}, kind: row[2], info: row[5]}) {
+				if !do(logEvent{coordinates: coordinates{file: name, at: number(row[1])}, kind: row[2], info: row[5]}) {
 					return nil
 				}
 			}
@@ -254,7 +254,7 @@ func walkRelayLog(ctx context.Context, c *session, r replicaStatus, do func(rela
 // has not committed. The start of a transaction can be there, which was not acknowledged.
 func hasWholeTransaction(ctx context.Context, c *session, r replicaStatus) (has bool, err error) {
 	begun := false
-	err = walkRelayLog(ctx, c, r, func(e relayEvent) bool {
+	err = walkRelayLog(ctx, c, r, func(e logEvent) bool {
 		if e.kind == "Gtid" {
 			begun = !strings.HasPrefix(e.info, "GTID") // BEGIN, or XA START
 		}
@@ -273,7 +273,7 @@ func findUnapplied(ctx context.Context, c *session) (place coordinates, isApplie
 	if err := errors.Join(err, err2); err != nil {
 		return place, false, err
 	}
-	_ = walkRelayLog(ctx, c, r, func(e relayEvent) bool { // what it has read is enough
+	_ = walkRelayLog(ctx, c, r, func(e logEvent) bool { // what it has read is enough
 		if e.kind == "Gtid" {
 			g, err := e.gtid()
 			isApplied = err == nil && covers(state, g)
@@ -312,7 +312,7 @@ func nextTransaction(ctx context.Context, c *session, r replicaStatus) (gtid, er
 		if len(rows) == 0 {
 			file, at = nextLogFile(file), firstEventAt
 			skip = 0
-		} else if e := (relayEvent{kind: rows[0][2], info: rows[0][5]}); e.kind == "Gtid" {
+		} else if e := (logEvent{kind: rows[0][2], info: rows[0][5]}); e.kind == "Gtid" {
 			return e.gtid()
 		}
 	}
