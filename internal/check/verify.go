@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -14,7 +13,7 @@ import (
 
 // ErrUnverified is in the error of a probe that has kept its password from a server whose certificate it cannot verify.
 // That says nothing about the service, however long it lasts.
-var ErrUnverified = fmt.Errorf("the certificate is not verified: %w", ErrUnknown)
+var ErrUnverified = expr.ErrUnverified
 
 // startOptionalTLS makes a TLS handshake if the argument `tls` is true. It verifies the certificate only if
 // a password is to leave this host: internal servers mostly have a self-signed one.

@@ -72,6 +72,7 @@ var healthChecks = checks(healthKeys, func() schema.Schema { return object(healt
 	func(c *Config, h *HealthCheck) bool { return !h.inAlias && c.hasName(h.Name) },
 	func(l *loader, v tree.Value, given map[string]tree.Value, h *HealthCheck) {
 		l.justOne(v, given, methods...)
+		l.noteRoleChecks(given["script"], h.Script, false, nil)
 		if h.TTL > 0 {
 			for _, key := range []string{"interval", "timeout"} {
 				if unused, ok := given[key]; ok {
@@ -132,6 +133,7 @@ func (l *loader) finish(file tree.Place) {
 	l.checkTargets(c)
 	l.checkStatic(c)
 	l.checkChecks(c)
+	l.checkRoleChecks(c)
 	l.checkDuties(c)
 	l.checkExclusive(c)
 	l.checkSharedUnits(c)

@@ -232,6 +232,11 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		e.check.Name, e.check.inAlias = e.Name, true
 		e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
 		c.HealthChecks = append(c.HealthChecks, e.check)
+		script := given["check"]
+		if e.follows() {
+			script = given["follow"]
+		}
+		l.noteRoleChecks(script, e.check.Script, e.follows(), nil)
 	}
 	dns, ok := given["dns"]
 	healthy := ok && strings.EqualFold(strings.TrimSpace(dns.Text), "healthy") // and no mistake

@@ -142,6 +142,7 @@ type loader struct {
 	staticAt   []tree.Item  // Static.Hosts
 	hostsAt    []tree.Item  // Static.Files
 	checkAt    []checkPlace
+	roleChecks []roleCheck
 	// aliasKey is the key of the aliases: alias or aliases.
 	aliasKey string
 

@@ -2,6 +2,7 @@ package config
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"murakumo/internal/check/expr"
@@ -42,6 +43,45 @@ func realCheck(f form[*expr.Script]) form[*expr.Script] {
 			l.misread(v.Place, v.Key, "is no switch: true always passes, and false always fails. Write a check, such as tcp_check 80, or remove the key")
 		}
 	})
+}
+
+// roleCheck is a check that tells a primary from a replica, and would verify the certificate of hosts unasked.
+type roleCheck struct {
+	at    tree.Value
+	hosts []string
+}
+
+// noteRoleChecks collects the checks of a script for checkRoleChecks. With follow, each check picks the primary.
+func (l *loader) noteRoleChecks(v tree.Value, script *expr.Script, follows bool, backends []ProxyBackend) {
+	if script == nil {
+		return
+	}
+	for _, c := range script.VerifyingUnasked() {
+		if hasRole := c.Has("role") && c.Value("role") != nil; !hasRole && !follows {
+			continue
+		}
+		hosts := []string{c.Text("host")}
+		if c.Text("host") == "127.0.0.1" { // it stands for each backend
+			for _, b := range backends {
+				hosts = append(hosts, b.Host)
+			}
+		}
+		l.roleChecks = append(l.roleChecks, roleCheck{v, hosts})
+	}
+}
+
+// checkRoleChecks reports those that ask another host. With a self-signed certificate they learn no role, and writes can reach a replica.
+func (l *loader) checkRoleChecks(c *Config) {
+	isOther := func(host string) bool {
+		a, _ := netip.ParseAddr(host)
+		return !isLoopback(host) && !slices.Contains(c.Host.Addrs, a)
+	}
+	for _, r := range l.roleChecks {
+		if slices.ContainsFunc(r.hosts, isOther) {
+			l.misread(r.at.Place, r.at.Key, "cannot tell a primary from a replica unless the certificate of the other host is verified. "+
+				"Add insecure=true to accept any certificate; or, if this host trusts its CA, name='NAME IN THE CERTIFICATE' or insecure=false")
+		}
+	}
 }
 
 // allowedClients is the form of the keys that admit clients.

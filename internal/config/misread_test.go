@@ -40,6 +40,47 @@ func TestMisread(t *testing.T) {
 	}
 }
 
+// A check that picks a role has to say what it expects of the certificate of another host.
+func TestRoleNeedsChoiceOfCertificate(t *testing.T) {
+	const login = "tls=true, password='hunter2'"
+	const role = "redis_check role='master', " + login
+	listener := func(backends, check string) string {
+		return "proxy: {db: {listen: '127.0.0.1:7000', backends: [" + backends + "], check: \"" + check + "\"}}"
+	}
+	const others = "'10.0.0.1:6379', '10.0.0.2:6379'"
+	for text, isRefused := range map[string]bool{
+		listener(others, role):                                                               true,
+		listener(others, role+", insecure=true"):                                             false,
+		listener(others, role+", insecure=false"):                                            false,
+		listener(others, role+", name='db.example'"):                                         false,
+		listener(others, "redis_check "+login):                                               false,
+		listener(others, "redis_check role='master', tls=true"):                             false,
+		listener("'10.0.0.1:6379', '127.0.0.1:6380'", role):                                  false,
+		`alias: [{name: db, follow: "sentinel_check 'db', host='10.0.0.2', ` + login + `"}]`: true,
+		`alias: [{name: db, follow: "sentinel_check 'db', ` + login + `"}]`:                  false,
+		`alias: [{name: db, check: "` + role + `, host='redis.example'"}]`:                   true,
+		"alias: db\n" + `health-check: {db: {script: "` + role + `, host='10.0.0.2'"}}`:      true,
+	} {
+		file := []byte(text + "\nauth-key: 0123456789abcdef\nhost: 10.0.0.1, web-01\n")
+		_, err := Parse("f", file, testOptions())
+		if (err != nil) != isRefused || isRefused && !strings.Contains(err.Error(), "Add insecure=true") {
+			t.Errorf("%s\ngot %v", text, err)
+		}
+		opts := testOptions()
+		opts.Starting = true
+		started, err := Parse("f", file, opts)
+		if err != nil {
+			t.Errorf("%s\nstops a start: %v", text, err)
+			continue
+		}
+		opts.Starting, opts.Running = false, true
+		next, err := Parse("handed over", started.YAML(), opts)
+		if err != nil || (started.Misread() != "") != isRefused || (next.Misread() != "") != isRefused {
+			t.Errorf("%s\na start reports %q, and the next daemon not the same: %v", text, started.Misread(), err)
+		}
+	}
+}
+
 func TestEmptyFlagRemovesProtection(t *testing.T) {
 	opts := testOptions()
 	opts.Flags = []Flag{{Key: "allow-query"}}

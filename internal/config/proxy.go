@@ -225,6 +225,7 @@ func (l *loader) checkProxy(listener tree.Value, given map[string]tree.Value, p 
 		}
 		l.blockedByMySQL(given["check"], p.Check, func(host string) bool { return host == "127.0.0.1" }, ports...)
 	}
+	l.noteRoleChecks(given["check"], p.Check, false, p.Backends)
 	if p.UDP && (p.SendProxy != 0 || len(p.AcceptProxyFrom) > 0) {
 		l.Problem(given["network"].Place, tree.Join(listener.Key, "network"), "send-proxy and accept-proxy-from need tcp")
 	}

@@ -45,8 +45,11 @@ func (c Call) Text(param string) string {
 	return s
 }
 
-// Bool returns an argument of type Bool.
-func (c Call) Bool(param string) bool { return c.Value(param).(bool) }
+// Bool returns an argument of type Bool, or false for nil.
+func (c Call) Bool(param string) bool {
+	b, _ := c.Value(param).(bool)
+	return b
+}
 
 // Regexp returns an argument of type Regexp. Parse has checked that it compiles.
 func (c Call) Regexp(param string) *regexp.Regexp {
@@ -88,6 +91,17 @@ func (s *Script) HasPassword() (found bool) {
 		}
 	})
 	return found
+}
+
+// VerifyingUnasked returns the checks that have TLS and a password, and neither name nor insecure. They verify the
+// certificate of another host, and nothing in the script shows that its author expects that.
+func (s *Script) VerifyingUnasked() (all []Call) {
+	s.each(func(c Call) {
+		if c.Has("tls") && c.Has("password") && c.Bool("tls") && c.Text("password") != "" && c.Value("name") == nil && c.Value("insecure") == nil {
+			all = append(all, c)
+		}
+	})
+	return all
 }
 
 // At returns the call for a service at another address. It replaces 127.0.0.1, which is also the

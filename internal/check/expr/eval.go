@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,10 @@ import (
 
 // ErrUnknown is in the error of a check that cannot tell whether the service works. A server that is full, for example, lives.
 var ErrUnknown = errors.New("nobody knows whether the service works")
+
+// ErrUnverified is in the error of a check that cannot verify a certificate. It is in that of a script only if the script has
+// no other reason for ErrUnknown, and has ended in time.
+var ErrUnverified = fmt.Errorf("the certificate is not verified: %w", ErrUnknown)
 
 // ErrTakenOut is in the error of a script whose last line is `not file_check`, if that is the only false one of several.
 // The service works then, and a file takes its host out.
@@ -46,9 +49,31 @@ func (s *Script) Eval(ctx context.Context, run func(ctx context.Context, c Call)
 			}
 			return failure
 		}
-		unknown = cmp.Or(unknown, failure)
+		if unknown == nil || errors.Is(unknown, ErrUnverified) && isOtherUnknown(failure) {
+			unknown = failure
+		}
 	}
 	return unknown
+}
+
+func isOtherUnknown(err error) bool {
+	return errors.Is(err, ErrUnknown) && !errors.Is(err, ErrUnverified)
+}
+
+// withoutUnverified returns only the text of an error that has ErrUnverified, and any other error as it is.
+func withoutUnverified(err error) error {
+	if errors.Is(err, ErrUnverified) {
+		return errors.New(err.Error())
+	}
+	return err
+}
+
+// both returns the failure of two checks.
+func both(a, b error) error {
+	if isOtherUnknown(a) || isOtherUnknown(b) {
+		a, b = withoutUnverified(a), withoutUnverified(b)
+	}
+	return fmt.Errorf("%w; %w", a, b)
 }
 
 // IsConstant reports whether the script has neither a check nor a program, so that its result never changes.
@@ -131,10 +156,10 @@ func (c *chain) eval(e *evaluation) (failure, timeout error) {
 		next, timeout = l.term.eval(e)
 		switch {
 		case timeout != nil && failure != nil:
-			timeout = fmt.Errorf("%w; %w", failure, timeout)
+			timeout = fmt.Errorf("%w; %w", withoutUnverified(failure), timeout)
 		case unknown && !l.or && next == nil: // unknown and true
 		case next != nil && failure != nil && (l.or || errors.Is(next, ErrUnknown)):
-			failure = fmt.Errorf("%w; %w", failure, next)
+			failure = both(failure, next)
 		default:
 			failure = next
 		}

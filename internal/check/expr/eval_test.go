@@ -262,3 +262,31 @@ func TestEvalUnknown(t *testing.T) {
 		}
 	}
 }
+
+// An unverified certificate has no time limit, so it must not hide a server beside it that is full or hangs.
+func TestEvalUnverified(t *testing.T) {
+	checks := strings.NewReplacer("unverified", "tcp_check(1)", "full", "tcp_check(2)", "good", "tcp_check(3)", "down", "tcp_check(4)", "hangs", "tcp_check(5)")
+	for src, want := range map[string]error{
+		"unverified and good": ErrUnverified, "unverified or down": ErrUnverified, "unverified\nunverified\ngood": ErrUnverified,
+		"(full or good) and unverified": ErrUnverified,
+		"unverified and full":           ErrUnknown, "full and unverified": ErrUnknown, "unverified or full": ErrUnknown,
+		"unverified\nfull": ErrUnknown, "full\nunverified": ErrUnknown, "unverified and full and unverified": ErrUnknown,
+		"unverified and down": errDown, "unverified and hangs": context.DeadlineExceeded,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			err := mustParse(t, checks.Replace(src)).Eval(ctx, func(ctx context.Context, c Call) error {
+				if c.Int("port") == 5 {
+					<-ctx.Done()
+				}
+				return []error{ErrUnverified, ErrUnknown, nil, errDown, ctx.Err()}[c.Int("port")-1]
+			})
+			for _, mark := range []error{want, ErrUnknown, ErrUnverified} {
+				if errors.Is(err, mark) != errors.Is(want, mark) {
+					t.Errorf("%q: got %v, want %v", src, err, want)
+				}
+			}
+		})
+	}
+}

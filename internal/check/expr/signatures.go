@@ -59,7 +59,8 @@ var (
 )
 
 // insecureParam lets a check send its password to another host with any certificate.
-var insecureParam = Param{Name: "insecure", Type: Bool, Default: false, Named: true}
+// nil works like false, but nobody has chosen it: see [Script.VerifyingUnasked].
+var insecureParam = Param{Name: "insecure", Type: Bool, Named: true}
 
 // signatures has all checks, ordered by name. Parameters and defaults of the old checks are
 // those of the Ruby helpers.

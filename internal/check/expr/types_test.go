@@ -195,7 +195,7 @@ func TestOptionalArguments(t *testing.T) {
 		"postgres_role 'u', nil, 1, 'h', nil, '5'":     "1:38 got a string",
 		"postgres_role 'u', nil, 1, 'h', 'Master'":     "1:33 role: expected 'master' or 'replica' or nil",
 		"postgres_check nil":                           "1:16 user: expected a string in quotes; got nil",
-		"smtp_check":                                   "1:1 takes 1 to 8 arguments, got 0: smtp_check(host, port=25, helo=nil, user=nil, password=nil, tls=false, name=nil, insecure=false)",
+		"smtp_check":                                   "1:1 takes 1 to 8 arguments, got 0: smtp_check(host, port=25, helo=nil, user=nil, password=nil, tls=false, name=nil, insecure=nil)",
 		`smtp_check 'mx', 25, "a\r\nQUIT"`:             "1:22 helo: expected a host name or address in quotes or nil; this string is neither",
 		"smtp_check 25":                                "1:12 host: expected a host name",
 		"redis_check 1, 'h', nil, true":                "1:26 got true",

@@ -24,11 +24,18 @@ type Shell struct {
 // an old primary that still counted as chosen would keep the duty from the new one.
 type Unknown struct {
 	Err error
-	// Unverified reports that the check cannot verify a certificate. That has no limit.
+	// Unverified reports that the check cannot verify a certificate. That has no limit, so a service must not wait for a better
+	// result: it is a success, unless the last result was a failure that may be the server's own answer.
 	Unverified bool
 }
 
 func (u Unknown) Error() string { return u.Err.Error() }
+
+// overdue is the failure of a check that has ignored its timeout.
+type overdue string
+
+func (o overdue) Error() string { return string(o) }
+func (overdue) Unwrap() error   { return context.DeadlineExceeded }
 
 // ErrStopped is returned by the methods of a driver that has ended.
 var ErrStopped = errors.New("the check has stopped")
@@ -159,6 +166,7 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 	next := time.NewTimer(0)
 	defer next.Stop()
 	wasUnknown := false
+	wasRefused := d.Resume == Unhealthy // the last result may have been a server's answer, such as that it is a replica
 	use := func(result error) {
 		why, unknown := errors.AsType[Unknown](result)
 		if rule.Follows {
@@ -167,9 +175,14 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 		if unknown && !wasUnknown {
 			d.warnUnknown(why, state.Health)
 		}
-		if wasUnknown = unknown; unknown {
-			return
+		wasUnknown = unknown
+		if unknown {
+			if !why.Unverified || wasRefused {
+				return
+			}
+			result = nil
 		}
+		wasRefused = result != nil && !problem.IsOfNetwork(result)
 		if result != nil {
 			d.Log.Debug("a health check failed", "alias", d.Name, "error", result)
 		}
@@ -218,7 +231,7 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 		case <-limit:
 			hanging, running = running, nil
 			hanging.end()
-			use(fmt.Errorf("no result within %v", hanging.timeout))
+			use(overdue(fmt.Sprintf("no result within %v", hanging.timeout)))
 		case <-start:
 			if due = due.Add(rule.Interval); time.Since(due) > 0 {
 				// Checks took longer than that, or the host was suspended. Missed ones are not
@@ -227,7 +240,7 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 			}
 			next.Reset(time.Until(due))
 			if hanging != nil && !hanging.hasEnded() {
-				use(errors.New("the previous check still runs"))
+				use(overdue("the previous check still runs"))
 				continue
 			}
 			hanging = nil
@@ -251,7 +264,7 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 
 func (d *HealthDriver) warnUnknown(why Unknown, h Health) {
 	if why.Unverified {
-		d.Log.Warn("a health check cannot verify a certificate; the health stays as it is", "alias", d.Name, "health", h, "error", why,
+		d.Log.Warn("a health check cannot verify a certificate; it tests only that the server accepts connections", "alias", d.Name, "health", h, "error", why,
 			"problem", problem.CheckUnverified.Code)
 		return
 	}

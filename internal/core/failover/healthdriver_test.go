@@ -370,6 +370,43 @@ func TestCheckThatCannotTell(t *testing.T) {
 	})
 }
 
+// A check that cannot verify a certificate passes, unless its server may have said no.
+func TestUnverifiedCheck(t *testing.T) {
+	for name, c := range map[string]struct {
+		rule         HealthRule
+		resume, want Health
+		first        error
+	}{
+		"no result":       {want: Healthy},
+		"init: unhealthy": {rule: HealthRule{Init: Unhealthy}, want: Healthy},
+		"a timeout":       {first: context.DeadlineExceeded, want: Healthy},
+		"a replica":       {first: errors.New("it is a replica"), want: Unhealthy},
+		"resumed":         {resume: Unhealthy, want: Unhealthy},
+		"follow":          {rule: HealthRule{Follows: true}, want: Unhealthy},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var r recorder
+			var health atomic.Value
+			c.rule.Interval, c.rule.Timeout, c.rule.Rise, c.rule.Fall = time.Second, time.Second, 2, 2
+			d := NewHealthDriver(HealthDriver{
+				Name: "db", Addr: func() netip.Addr { return self }, Rule: c.rule, Resume: c.resume,
+				Check: func(context.Context) (err error) {
+					if err, c.first = c.first, nil; err != nil {
+						return err
+					}
+					return Unknown{Err: errors.New("unknown authority"), Unverified: true}
+				},
+				Publish: func(h Health) { health.Store(h) }, Shell: r.shell(),
+			})
+			defer start(t, d)()
+			time.Sleep(time.Minute)
+			if got := health.Load(); got != c.want {
+				t.Errorf("%s: %v, want %v", name, got, c.want)
+			}
+		})
+	}
+}
+
 // An old primary that is full does not stay chosen.
 func TestFollowThatCannotTell(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

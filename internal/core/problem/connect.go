@@ -1,7 +1,9 @@
 package problem
 
 import (
+	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -49,4 +51,10 @@ func (p Problem) AfterConnect(err error) Problem {
 		}
 	}
 	return p
+}
+
+// IsOfNetwork reports whether a check has failed by an error of the system or a timeout, and so not by what a server has said.
+func IsOfNetwork(err error) bool {
+	_, isSystemError := errors.AsType[syscall.Errno](err)
+	return isSystemError || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }

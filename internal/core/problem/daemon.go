@@ -48,7 +48,7 @@ var (
 	CheckUnverified = Define[AliasDetail](Row{
 		Code: "check-unverified", Kind: KindService, Severity: Warning,
 		Title: "a check of {alias} on {host} cannot verify the certificate of its server, and tests nothing", Reason: "{detail}",
-		Remedy: trustServer + " Until then this host does not notice a fault of that server, and does not become healthy after a failure or a reboot.",
+		Remedy: trustServer + " Until then this host notices only whether that server accepts connections.",
 	})
 	// LoopbackOnly degrades a service without a client check. It proves no outage: a rule of the kernel or a proxy can bring clients there.
 	LoopbackOnly = Define[LocalPort](Row{

@@ -23,7 +23,6 @@ import (
 //
 // A check without a result counts as a success, and keeps this node from taking the duty. So a restart of the active node moves
 // nothing, and a node that starts neither gets the duty too early nor loses it to a worse one that was faster.
-// A check that cannot verify a certificate may never have a result, so it keeps no node from the duty.
 
 // ranks has the results of the rank checks.
 type ranks struct {
@@ -95,7 +94,7 @@ func (x *Duty) rankDriver(i int, c config.RankCheck) *failover.HealthDriver {
 		},
 		Publish: func(h failover.Health) {
 			x.changeRank(func(results *[]rankResult) {
-				r := rankResult{health: h, err: "no result in time", since: time.Now()}
+				r := rankResult{health: h, err: "no result in time", since: time.Now(), unverified: (*results)[i].unverified}
 				if last != nil {
 					r.err = last.Error()
 				}
@@ -146,8 +145,7 @@ func (x *Duty) rankObstacle() string {
 	}
 	x.ranks.mu.Lock()
 	defer x.ranks.mu.Unlock()
-	isAwaited := func(r rankResult) bool { return r.health == failover.HealthUnknown && r.unverified == "" }
-	if len(x.ranks.results) != checks || slices.ContainsFunc(x.ranks.results, isAwaited) {
+	if len(x.ranks.results) != checks || slices.ContainsFunc(x.ranks.results, func(r rankResult) bool { return r.health == failover.HealthUnknown }) {
 		return "a rank check has no result yet"
 	}
 	return ""

@@ -359,8 +359,7 @@ func isUnanswered(err error) bool {
 
 // checkMayBeWrong reports whether a check has failed for another reason than the network, a timeout or a full backend.
 func checkMayBeWrong(err error) bool {
-	_, isSystemError := errors.AsType[syscall.Errno](err)
-	return err != nil && !isSystemError && !isTimeout(err) && !errors.Is(err, check.ErrUnknown)
+	return err != nil && !problem.IsOfNetwork(err) && !errors.Is(err, check.ErrUnknown)
 }
 
 func isTimeout(err error) bool {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -352,6 +353,9 @@ func (h *Host) boot() *process {
 				}
 				h.mu.Lock()
 				defer h.mu.Unlock()
+				if h.broken && h.distrusts { // no answer of the service reaches such a check
+					return syscall.ECONNREFUSED
+				}
 				if h.broken {
 					return errors.New("the service does not answer")
 				}

@@ -28,6 +28,7 @@ func distrustAll(t *testing.T, c *sim.Cluster) {
 }
 
 // TestUnverifiedMovesNothing: a check that cannot verify a certificate is no reason for a move, and prevents none after a real fault.
+// It keeps no host out whose server is back, or that has no earlier result.
 func TestUnverifiedMovesNothing(t *testing.T) {
 	ranked := func(c *sim.Cluster) {
 		for _, h := range c.Hosts {
@@ -47,6 +48,27 @@ func TestUnverifiedMovesNothing(t *testing.T) {
 			})
 		})
 	}
+	t.Run("the server restarts", func(t *testing.T) {
+		oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+			distrustAll(t, c)
+			for _, h := range c.Hosts {
+				h.Break()
+			}
+			time.Sleep(20 * time.Second)
+			c.Hosts[1].Mend()
+			c.Within(30*time.Second, "the host whose server is back takes over", func() string { return c.Acts(c.Hosts[1]) })
+			return c.Hosts[1]
+		})
+	})
+	t.Run("all daemons start", func(t *testing.T) {
+		distrust := func(c *sim.Cluster) {
+			ranked(c)
+			for _, h := range c.Hosts {
+				h.Distrust()
+			}
+		}
+		oneActiveOf(t, 2, distrust, func(_ *testing.T, c *sim.Cluster) *sim.Host { return c.Hosts[0] })
+	})
 	t.Run("follow", func(t *testing.T) {
 		oneActiveOf(t, 2, (*sim.Cluster).Follow, func(t *testing.T, c *sim.Cluster) *sim.Host {
 			distrustAll(t, c)
