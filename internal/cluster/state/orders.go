@@ -10,8 +10,8 @@ import (
 	"murakumo/internal/core/cause"
 )
 
-// order is a change of the holds that takes effect only when the file has it. So no restart undoes
-// an order that has succeeded, and an order that has failed moves nothing.
+// order is a change of the holds that succeeds only when the file has it. So no restart undoes
+// an order that has succeeded. A new hold has no effect before that, so one that has failed moves nothing.
 type order struct {
 	change holdsChange
 	result chan error // gets one value, when the order leaves File.orders
@@ -21,21 +21,35 @@ var errSlowDisk = errors.New("the disk is too slow")
 
 // StoreHold holds an alias on this node, or all (""), as soon as that is on the disk. After an error, nothing has changed.
 func (s *File) StoreHold(alias string, h Hold, patience time.Duration) error {
-	return s.store(setting(alias, h), patience)
+	if err := s.store(setting(alias, h), patience); err != nil {
+		return fmt.Errorf("cannot store the order in %s: %w", s.Path, err)
+	}
+	return nil
 }
 
-// StoreEnd ends holds in the same way. Without an alias, it ends all of that kind. If there are none,
-// it needs no disk: this may be the host on which the order has failed.
+// StoreEnd ends a hold, or without an alias all of that kind. It does so at once, and also if it fails: a broken disk
+// must not keep a service from a working host. An error means that a restart can bring the hold back.
+// If there is none, not even in the file, it needs no disk: this may be the host on which the order has failed.
 func (s *File) StoreEnd(kind cause.Order, alias string, patience time.Duration) error {
+	end := ending(kind, alias)
 	s.mu.Lock()
-	holds, isWaiting := s.data.Holds, len(s.orders) > 0
+	needsDisk := end.removesFrom(s.data.Holds) || end.removesFrom(s.storedHolds) || len(s.orders) > 0
+	s.data.Holds = changedHolds(s.data.Holds, end)
 	s.mu.Unlock()
-	left := maps.Clone(holds)
-	ending(kind, alias)(left)
-	if len(left) == len(holds) && !isWaiting {
+	if !needsDisk {
 		return nil
 	}
-	return s.store(ending(kind, alias), patience)
+	if err := s.store(end, patience); err != nil {
+		return fmt.Errorf("the %s has ended now, but a restart of that daemon brings it back until %s can be written: %w", kind, s.Path, err)
+	}
+	return nil
+}
+
+// removesFrom reports whether the change would leave fewer holds.
+func (change holdsChange) removesFrom(holds map[string]Hold) bool {
+	left := maps.Clone(holds)
+	change(left)
+	return len(left) < len(holds)
 }
 
 func (s *File) store(change holdsChange, patience time.Duration) error {
@@ -43,6 +57,7 @@ func (s *File) store(change holdsChange, patience time.Duration) error {
 	s.mu.Lock()
 	s.orders = append(s.orders, o)
 	s.save()
+	s.ordered.Set()
 	s.mu.Unlock()
 	giveUp := time.AfterFunc(patience, func() {
 		s.mu.Lock()
@@ -50,10 +65,7 @@ func (s *File) store(change holdsChange, patience time.Duration) error {
 		s.settle([]*order{o}, errSlowDisk)
 	})
 	defer giveUp.Stop()
-	if err := <-o.result; err != nil {
-		return fmt.Errorf("cannot store the order in %s: %w", s.Path, err)
-	}
-	return nil
+	return <-o.result
 }
 
 // settle ends those of the orders that still wait. They take effect if err is nil. Callers hold mu.

@@ -18,6 +18,7 @@ import (
 
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/wake"
 )
 
 // File is what has to outlive the process: one small JSON file. Callers change it in memory, and only the orders of
@@ -31,6 +32,7 @@ type File struct {
 	Store, Replace func(path string, data []byte) error
 	twins          twinFiles
 	log            *slog.Logger
+	ordered        wake.Signal // ends the pause of the writer
 
 	// firstNumber is the transition number of a check that the file does not have.
 	firstNumber uint64
@@ -44,6 +46,8 @@ type File struct {
 	failure error         // of the last write
 	resumed *Kept         // what the last run kept and this one continues with
 	serial  uint64        // the last one that was used, 0 for none
+	// storedHolds are those of the last write that has succeeded.
+	storedHolds map[string]Hold
 }
 
 // beginPatience and endPatience are how long a start and a stop wait for the file. A stop waits longer: a run
@@ -122,7 +126,7 @@ type stateData struct {
 // Open reads dir/state.json. It starts with an empty state if there is no file, and logs a warning if the file
 // cannot be used.
 func Open(dir string, owner netip.Addr, log *slog.Logger) *File {
-	s := &File{Path: filepath.Join(dir, "state.json"), Replace: Replace, log: log}
+	s := &File{Path: filepath.Join(dir, "state.json"), Replace: Replace, log: log, ordered: wake.New()}
 	s.Store = s.twins.write
 	b, err := os.ReadFile(s.Path)
 	switch {
@@ -153,6 +157,7 @@ func Open(dir string, owner netip.Addr, log *slog.Logger) *File {
 		}
 	}
 	s.data.Owner, s.data.Running = owner, true
+	s.storedHolds = s.data.Holds
 	return s
 }
 
@@ -447,11 +452,16 @@ func (s *File) write() {
 				"problem", problem.WorkingDir.Code)
 		}
 		s.mu.Lock()
-		s.failure = err
+		if s.failure = err; err == nil {
+			s.storedHolds = next.Holds
+		}
 		s.settle(orders, err)
 		s.mu.Unlock()
 		// While hundreds of aliases move, encoding must not take all the time: 20 ms for each 10 kB.
-		time.Sleep(time.Duration(len(data)/10_000) * 20 * time.Millisecond)
+		select {
+		case <-time.After(time.Duration(len(data)/10_000) * 20 * time.Millisecond):
+		case <-s.ordered:
+		}
 		s.mu.Lock()
 	}
 	close(s.written)

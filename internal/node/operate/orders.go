@@ -30,7 +30,7 @@ const idleTime = 4 * time.Second
 // moveTime bounds a planned move, apart from the time of its units. Afterwards every node may take over again.
 const moveTime = 30 * time.Second
 
-// How long an order waits for the disk. A request has to fail before its sender gives up.
+// How long an order waits for the disk. A request has to fail before its sender, also one of 0.11, gives up.
 const (
 	drainPatience   = 5 * time.Second
 	requestPatience = callTimeout * 3 / 4
@@ -71,7 +71,7 @@ func (n *nonces) use(nonce string) bool {
 	return issued && time.Now().Before(end.(time.Time))
 }
 
-// handleHold carries out a holdRequest. It returns "", or why it refuses.
+// handleHold carries out a holdRequest. It returns "", or why it has failed.
 func (c *Commands) handleHold(ctx context.Context, from netip.Addr, r holdArgs) string {
 	if !c.nonces.use(r.Nonce) {
 		return "the request came too late; try again"
@@ -79,9 +79,10 @@ func (c *Commands) handleHold(ctx context.Context, from netip.Addr, r holdArgs) 
 	r.Hold.Until, r.Hold.Target = endAfter(r.Seconds), r.Target
 	r.Hold.Withdrawn = nil // only a drain on this host names other aliases
 	isMove := r.Hold.Kind == cause.MoveOrder
+	var unstored error
 	if !isMove {
-		if err := c.storeHold(r); err != nil {
-			return err.Error()
+		if unstored = c.storeHold(r); unstored != nil && !r.End { // an end has its effect all the same
+			return unstored.Error()
 		}
 	}
 	if r.Note != "" {
@@ -91,6 +92,9 @@ func (c *Commands) handleHold(ctx context.Context, from netip.Addr, r holdArgs) 
 		c.holdForMove(ctx, r)
 	}
 	c.holdsChanged()
+	if unstored != nil {
+		return unstored.Error()
+	}
 	return ""
 }
 
@@ -195,11 +199,12 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return steps, err
 	case control.Undrain:
 		if !o.DryRun {
-			if err := c.State.StoreEnd(cause.DrainOrder, o.Alias, drainPatience); err != nil {
-				return nil, control.Errorf(control.Unavailable, "the drain goes on: %w. Repair the disk, and run this command again", err)
-			}
+			err := c.State.StoreEnd(cause.DrainOrder, o.Alias, drainPatience)
 			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of "+drainedPart(o), nil)
 			c.holdsChanged()
+			if err != nil {
+				return nil, control.Errorf(control.Unavailable, "%w. Repair the disk", err)
+			}
 		}
 		return []control.Step{{Alias: o.Alias, Text: "this host may become active again"}}, nil
 	case control.Move:
@@ -443,7 +448,7 @@ func (c *Commands) freeze(ctx context.Context, o control.Order, user, details st
 		}
 	}
 	if err != nil {
-		err = errors.Join(err, errors.New("the command has taken effect on the other hosts only; run it again when all respond and can write"))
+		err = errors.Join(err, errors.New("the command has succeeded on the other hosts only; run it again when all respond and can write"))
 	}
 	return step, err
 }

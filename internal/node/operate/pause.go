@@ -177,7 +177,7 @@ func (c *Commands) resume(ctx context.Context, o control.Order, user string) ([]
 	steps := []control.Step{{Alias: o.Alias, Text: "the daemons look after the servers again on " + done}}
 	if err != nil {
 		steps = append(steps, control.Step{Alias: o.Alias, Failed: true, Text: "NOT RESUMED on " + strings.ReplaceAll(err.Error(), "\n", "; ") +
-			". Only such a host stays paused: run this command again when it is back"})
+			". A host that has not responded stays paused: run this command again when it is back"})
 	}
 	return steps, nil
 }

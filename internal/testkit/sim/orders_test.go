@@ -75,11 +75,30 @@ func TestOrdersOnHangingDisk(t *testing.T) {
 		wantWords(t, order(t, next, control.Order{Action: "freeze"}), "server-01: cannot store the order", "on the other hosts only")
 		c.Holds(time.Minute, "the drain has no effect", func() string { return c.Acts(h) })
 		wantMarked(t, c, "drained")
-		wantWords(t, order(t, next, control.Order{Action: "unfreeze"}), "!cannot store")
+		wantWords(t, order(t, next, control.Order{Action: "unfreeze"}), "!has ended now")
 		wantWords(t, order(t, h, control.Order{Action: "move", Alias: sim.Service}), "server-02 is active")
 		h.SlowDisk(0)
 		time.Sleep(time.Minute) // for the last slow write
 		return next
+	})
+}
+
+// TestEndsOnHangingDisk: a service does not stay down because the only working host cannot store the end of its holds.
+func TestEndsOnHangingDisk(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[1]
+		order(t, h, control.Order{Action: "drain"})
+		order(t, h, control.Order{Action: "freeze"})
+		h.SlowDisk(20 * time.Second)
+		wantWords(t, order(t, h, control.Order{Action: "undrain"}), "the drain has ended now, but a restart")
+		wantMarked(t, c, "drained")
+		wantWords(t, order(t, c.Hosts[0], control.Order{Action: "unfreeze"}), "server-02: the freeze has ended now, but a restart")
+		wantMarked(t, c, "frozen")
+		c.Hosts[0].Break()
+		c.Within(time.Minute, "the host with the hanging disk takes over", func() string { return c.Acts(h) })
+		h.SlowDisk(0)
+		time.Sleep(time.Minute) // for the last slow write
+		return h
 	})
 }
 
