@@ -80,13 +80,16 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if source == keyExists {
 		unasked = contact.AuthKeys
 	}
-	own, err := c.databaseKey(&h, func() keyUse { return surveyKey(ctx, *contact, c.Init.Join, h.Service.Name) }, std, unasked...)
+	own, err := c.databaseKey(&h, func() keySurvey { return surveyKey(ctx, *contact, c.Init.Join, h.Service.Name) }, std, unasked...)
 	if err != nil {
 		return err
 	}
 	plan := setup.Decide(h)
 	cfg, err := check(h, plan, key, config.Options{Secrets: own.secrets()})
 	if err != nil {
+		return err
+	}
+	if err := own.verify(cfg); err != nil {
 		return err
 	}
 	if len(cfg.InitialNodes) == 0 && old == nil {

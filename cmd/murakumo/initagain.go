@@ -64,7 +64,7 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	}
 	var own ownKey
 	if !isRepeated {
-		if own, err = c.databaseKey(&h, func() keyUse { return surveyKey(ctx, *now, h.Join, name) }, std, now.AuthKeys...); err != nil {
+		if own, err = c.databaseKey(&h, func() keySurvey { return surveyKey(ctx, *now, h.Join, name) }, std, now.AuthKeys...); err != nil {
 			return err
 		}
 	}
@@ -84,6 +84,9 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	opts.Secrets = own.secrets()
 	next, err := check(h, plan, setup.File{}, opts)
 	if err != nil {
+		return err
+	}
+	if err := own.verify(next); err != nil {
 		return err
 	}
 	if next.SelfChecked() != "" && now.SelfChecked() == "" {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -15,12 +16,14 @@ import (
 	"murakumo/internal/config/setup"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/report/control"
 )
 
 // ownKey is the key of the database that init sets up. The zero value is none.
 type ownKey struct {
-	file   setup.File
-	source string // as that of clusterKey
+	file    setup.File
+	source  string          // as that of clusterKey
+	holders []catalog.Entry // as those of keySurvey
 }
 
 // keyUse is how the cluster has a database.
@@ -32,37 +35,49 @@ const (
 	withKey
 )
 
+// keySurvey is what the cluster has said about a database.
+type keySurvey struct {
+	use     keyUse
+	holders []catalog.Entry // of the data hosts that require a key
+	err     error           // why it has said nothing
+}
+
 // surveyKey asks the cluster how it has a database: the hosts of --join, or else the own daemon and the hosts that it knows.
-func surveyKey(ctx context.Context, contact config.Config, join, service string) keyUse {
+func surveyKey(ctx context.Context, contact config.Config, join, service string) (found keySurvey) {
+	knowsOthers := join != "" || len(contact.InitialNodes) > 0
 	if join != "" {
 		contact.InitialNodes = splitList(join)
 	} else {
 		contact.InitialNodes = slices.Concat([]string{contact.Host.Addrs[0].String()}, contact.InitialNodes)
 		contact.Host = config.Host{} // otherwise the survey leaves this host out
 	}
-	sets, missing, _ := gossip.Survey(ctx, &contact) // a cluster that does not respond has no service
-	name, use := catalog.WithoutDomain(strings.ToLower(service), contact.Domain), newDatabase
+	sets, missing, err := gossip.Survey(ctx, &contact)
+	if err != nil && (knowsOthers || daemonConfig(ctx, control.NewClient(contact.Socket)) != nil) { // otherwise there is no cluster yet
+		return keySurvey{err: err}
+	}
+	name := catalog.WithoutDomain(strings.ToLower(service), contact.Domain)
 	for _, s := range sets {
 		for r := range s.Records() {
 			switch {
 			case r.Name != name || r.Candidate().Lease == 0:
 			case r.Claim().Required:
-				return withKey
+				found.holders = append(found.holders, catalog.Entry{Record: r, Owner: s.Owner()})
 			default:
-				use = withoutKey
+				found.use = withoutKey
 			}
 		}
 	}
-	if use == newDatabase && len(missing) > 0 { // one of those hosts may have it, so init makes no second key
-		return withKey
+	mayBeHidden := found.use == newDatabase && len(missing) > 0 // one of those hosts may have it, so init makes no second key
+	if len(found.holders) > 0 || mayBeHidden {
+		found.use = withKey
 	}
-	return use
+	return found
 }
 
 // databaseKey returns the key of the database, and adds it to the service. A new database gets a new key. Any
 // other one stays as it is, with a key or without: a host that differed would be no data host. unasked are
 // the keys of the cluster if init has not asked for one.
-func (c *commandLine) databaseKey(h *setup.Host, survey func() keyUse, std stdio, unasked ...string) (ownKey, error) {
+func (c *commandLine) databaseKey(h *setup.Host, survey func() keySurvey, std stdio, unasked ...string) (ownKey, error) {
 	if h.Service.Database == "" {
 		return ownKey{}, nil
 	}
@@ -74,7 +89,8 @@ func (c *commandLine) databaseKey(h *setup.Host, survey func() keyUse, std stdio
 		h.Service.Key = present
 		return ownKey{}, nil
 	}
-	use := survey()
+	found := survey()
+	use := found.use
 	switch {
 	case present != "", c.Init.DatabaseKey && c.Init.Join != "":
 		use = withKey
@@ -84,12 +100,15 @@ func (c *commandLine) databaseKey(h *setup.Host, survey func() keyUse, std stdio
 	}
 	path := cmp.Or(present, setup.DatabaseKeyFile(h.Config, h.Service.Name))
 	h.Service.Key = path
-	key := ownKey{file: setup.File{Path: path, Mode: 0o600}}
+	key := ownKey{file: setup.File{Path: path, Mode: 0o600}, holders: found.holders}
 	text, _, err := textfile.Read(path, config.MaxSize)
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
 		key.file.Text, key.source = string(text), keyExists
 		return key, err
+	case use != withKey && found.err != nil:
+		return key, fmt.Errorf("nothing was changed, because the cluster has not said whether %s has a key already: %w. Run this again when it responds, "+
+			"or copy %s from a data host%s", h.Service.Name, found.err, path, key.creationAdvice())
 	case use != withKey:
 		key.file.Text, key.source = newSecret(), "created "
 		return key, nil
@@ -99,10 +118,36 @@ func (c *commandLine) databaseKey(h *setup.Host, survey func() keyUse, std stdio
 		key.file.Text = askSecret(std, "key of the database", path, "a data host")
 	}
 	if key.file.Text == "" {
-		return key, fmt.Errorf("nothing was changed, because the key of the database is missing: copy %[1]s from a data host, or write the key to standard input, "+
-			"after that of the cluster. If no host has it yet, create the file: (umask 077; openssl rand -hex 16 > %[1]s)", path)
+		return key, fmt.Errorf("nothing was changed, because the key of the database is missing: copy %s from a data host, or write the key to standard input, "+
+			"after that of the cluster%s", path, key.creationAdvice())
 	}
 	return key, nil
+}
+
+// creationAdvice returns a further sentence for an error, or "" if the key is known to be in use.
+func (k ownKey) creationAdvice() string {
+	if len(k.holders) > 0 {
+		return ""
+	}
+	return fmt.Sprintf(". If no host has it yet, create the file: (umask 077; openssl rand -hex 16 > %s)", k.file.Path)
+}
+
+// verify refuses a configuration if other data hosts require a key, and none of them has this one.
+func (k ownKey) verify(cfg *config.Config) error {
+	var others []netip.Addr
+	for _, e := range k.holders {
+		switch d := cfg.Duty(e.Name); {
+		case slices.Contains(cfg.Host.Addrs, e.Owner): // an earlier run of this host proves nothing
+		case d == nil || e.WorksWith(d.Keyring()):
+			return nil
+		default:
+			others = append(others, e.Owner)
+		}
+	}
+	if others == nil {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed, because the database has another key on %s: copy %s from there", addresses(others), k.file.Path)
 }
 
 // presentKey returns the key that a database has in the configuration at path: its file, the word auth-key, or "".

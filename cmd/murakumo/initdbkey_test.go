@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -10,10 +11,15 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup"
+	"murakumo/internal/core/catalog"
 )
 
 // initDatabase writes the files of a data host as init does, and returns the key in them and the command for the next host.
 func initDatabase(path string, flags initCommand, cluster keyUse, input string) (key config.DatabaseKey, join string, err error) {
+	return initSurveyed(path, flags, keySurvey{use: cluster}, input)
+}
+
+func initSurveyed(path string, flags initCommand, cluster keySurvey, input string) (key config.DatabaseKey, join string, err error) {
 	h := setup.Host{
 		Config: path, Force: true, Join: flags.Join, Address: netip.MustParseAddr("10.0.0.1"),
 		Service: setup.Service{Name: "db", Database: "postgres", Data: "/data"},
@@ -26,12 +32,15 @@ func initDatabase(path string, flags initCommand, cluster keyUse, input string) 
 	}
 	var c commandLine
 	c.Init = flags
-	own, err := c.databaseKey(&h, func() keyUse { return cluster }, std)
+	own, err := c.databaseKey(&h, func() keySurvey { return cluster }, std)
 	if err != nil {
 		return key, "", err
 	}
 	plan := setup.Decide(h)
 	cfg, err := check(h, plan, ofCluster, config.Options{Secrets: own.secrets()})
+	if err == nil {
+		err = own.verify(cfg)
+	}
 	if err == nil {
 		err = own.save(std)
 	}
@@ -108,5 +117,54 @@ func TestInitKeepsSharedDatabase(t *testing.T) {
 	}
 	if got := run("shared on purpose", initCommand{}, newDatabase); got != text {
 		t.Errorf("the file has become:\n%s", got)
+	}
+}
+
+func TestInitMakesNoSecondKey(t *testing.T) {
+	first := filepath.Join(t.TempDir(), "m.yml")
+	key, _, err := initDatabase(first, initCommand{}, newDatabase, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(first, config.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const ofCluster = "the secret of the cluster\n"
+	joins, owner := initCommand{Join: "10.0.0.2"}, netip.MustParseAddr("10.0.0.2")
+	refusal := func(cluster keySurvey, input string) string {
+		t.Helper()
+		dir := t.TempDir()
+		_, _, err := initSurveyed(filepath.Join(dir, "m.yml"), joins, cluster, ofCluster+input)
+		if files, _ := os.ReadDir(dir); err == nil || len(files) > 0 || !strings.HasPrefix(err.Error(), "nothing was changed") {
+			t.Fatalf("%q: %v, files: %v", input, err, files)
+		}
+		return err.Error()
+	}
+
+	record := catalog.Record{Name: "db"}.WithClaim(catalog.NewClaim(cfg.Duty("db").Keyring(), owner))
+	inUse := keySurvey{use: withKey, holders: []catalog.Entry{{Record: record, Owner: owner}}}
+	if _, _, err := initSurveyed(filepath.Join(t.TempDir(), "m.yml"), joins, inUse, ofCluster+key.Secret+"\n"); err != nil {
+		t.Errorf("the right key: %v", err)
+	}
+	if got := refusal(inUse, newSecret()); !strings.Contains(got, "another key on 10.0.0.2") {
+		t.Errorf("a wrong key: %s", got)
+	}
+	if got := refusal(inUse, ""); strings.Contains(got, "create the file") {
+		t.Errorf("no key: %s", got)
+	}
+
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		if c, err := silent.Accept(); err == nil {
+			c.Close()
+		}
+	}()
+	defer silent.Close()
+	if got := refusal(surveyKey(t.Context(), *cfg, silent.Addr().String(), "db"), ""); !strings.Contains(got, "has not said whether db has a key") {
+		t.Errorf("no response: %s", got)
 	}
 }
