@@ -161,7 +161,7 @@ var (
 	ValueMisread = Define[Detail](Row{
 		Code: "value-misread", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
 		Title: "a value in the configuration of {host} does not do what it seems to", Reason: "{detail}",
-		Remedy: "Correct it, then run there: mrkmctl configtest && systemctl reload murakumo. Until then, the daemon starts with this file, but refuses to reload it.",
+		Remedy: "The daemon starts with this file, but refuses to reload it. Correct the value, then run there: systemctl reload murakumo",
 	})
 	SettingIgnored = Define[Detail](Row{
 		Code: "setting-ignored", Kind: KindConfiguration, Severity: Info, Spread: Shared,
