@@ -291,6 +291,7 @@ func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before host
 		if isTooOld, known := c.isTooOld(ctx, host, facts.Version); known {
 			next.isTooOld = isTooOld
 		}
+		c.logTooOld(host, before, next)
 		return next
 	}
 	next := hostFacts{facts: before.facts, received: before.received, isLate: before.isLate, asked: asked, missed: 1, missedSince: asked, startSeen: before.startSeen}
@@ -302,6 +303,8 @@ func (c *Commands) askFacts(ctx context.Context, host catalog.Owner, before host
 	if late := c.late.noteMiss(host); late.asked.After(next.received) && late.asked.After(next.startSeen) {
 		next.facts, next.received, next.isLate = late.facts, late.received, true
 		next.startSeen = time.Time{}
+		next.isTooOld = next.isTooOld || late.isTooOld
+		c.logTooOld(host, before, next)
 	}
 	c.Missed.Set()
 	return next

@@ -90,6 +90,7 @@ func (c *Commands) askLate(ctx context.Context, hosts []catalog.Owner) {
 		if took := time.Since(begin); err == nil {
 			reply := hostFacts{}.with(facts)
 			reply.asked = begin
+			reply.isTooOld, _ = c.isTooOld(ctx, host, facts.Version)
 			c.late.noteReply(host, reply, took)
 		}
 	})

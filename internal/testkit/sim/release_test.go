@@ -30,6 +30,10 @@ func TestTooOldRelease(t *testing.T) {
 		if got := reported(); !strings.Contains(got, "before 0.11 runs on server-02:") || !strings.Contains(got, "Upgrade through 0.11") {
 			t.Errorf("the operator reads %q", got)
 		}
+		reported()
+		if lines := c.Hosts[0].Logged(time.Time{}, "runs a release before 0.11"); len(lines) != 1 {
+			t.Errorf("the log says so %d times", len(lines))
+		}
 		synctest.Wait()
 		old.Version = present
 		if got := reported(); got != "" {

@@ -46,7 +46,9 @@ func (s *Server) noteStranger(p *policy, from netip.Addr) {
 		return
 	}
 	client := address.OfClient(from)
-	s.strangers.latest.Store(&client)
+	if before := s.strangers.latest.Swap(&client); before == nil || *before != client {
+		s.log.Info("DNS refuses a client with a public address, because the file has no allow-query", "client", client, "problem", problem.QueryRefused.Code)
+	}
 	s.strangers.raised.Raise(problem.QueryRefused.With(problem.Stranger{Client: client, Admitted: s.admitted(p)}))
 }
 
