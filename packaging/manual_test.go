@@ -14,7 +14,7 @@ import (
 
 var (
 	// manualEntry matches what nfpm.yaml takes from the manual: a pattern of files or a tree, and its place.
-	manualEntry   = regexp.MustCompile(`src: "\$\{REFERENCE\}/(doc/[^"]*)", dst: ([^,}]*)`)
+	manualEntry   = regexp.MustCompile(`src: "\$\{REFERENCE\}/(doc/[^"]*|CHANGELOG.md)", dst: ([^,}]*)`)
 	linkOrPicture = regexp.MustCompile(`\]\(([^) ]+)|<img [^>]*src="([^"]+)`)
 	codeBlock     = regexp.MustCompile("(?s)```.*?```")
 )

@@ -55,6 +55,7 @@ contents:
   - {src: "${REFERENCE}/doc/*.svg", dst: /usr/share/doc/murakumo/, expand: true}
   - {type: tree, src: "${REFERENCE}/doc/examples", dst: /usr/share/doc/murakumo/examples, expand: true}
   - {type: tree, src: "${REFERENCE}/doc/packaging", dst: /usr/share/doc/murakumo/packaging, expand: true}
+  - {src: "${REFERENCE}/CHANGELOG.md", dst: /usr/share/doc/murakumo/CHANGELOG.md, expand: true}
   - {src: "${REFERENCE}/third-party-licenses", dst: /usr/share/doc/murakumo/third-party-licenses, expand: true}
   - {src: LICENSE, dst: /usr/share/doc/murakumo/copyright, packager: deb}
   - {src: "${REFERENCE}/changelog.Debian.gz", dst: /usr/share/doc/murakumo/changelog.Debian.gz, expand: true, packager: deb}
