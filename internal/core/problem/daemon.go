@@ -48,7 +48,7 @@ var (
 	CheckUnverified = Define[AliasDetail](Row{
 		Code: "check-unverified", Kind: KindService, Severity: Warning,
 		Title: "a check of {alias} on {host} cannot verify the certificate of its server, and tests nothing", Reason: "{detail}",
-		Remedy: trustServer + " Until then this host does not notice a fault of that server, and does not become healthy after a failure or a reboot.",
+		Remedy: trustServer + " Until then this host notices only whether that server accepts connections.",
 	})
 	// LoopbackOnly degrades a service without a client check. It proves no outage: a rule of the kernel or a proxy can bring clients there.
 	LoopbackOnly = Define[LocalPort](Row{
@@ -161,7 +161,7 @@ var (
 	ValueMisread = Define[Detail](Row{
 		Code: "value-misread", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
 		Title: "a value in the configuration of {host} does not do what it seems to", Reason: "{detail}",
-		Remedy: "Correct it, then run there: mrkmctl configtest && systemctl reload murakumo. Until then, the daemon starts with this file, but refuses to reload it.",
+		Remedy: "The daemon starts with this file, but refuses to reload it. Correct the value, then run there: systemctl reload murakumo",
 	})
 	SettingIgnored = Define[Detail](Row{
 		Code: "setting-ignored", Kind: KindConfiguration, Severity: Info, Spread: Shared,
