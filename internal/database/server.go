@@ -121,6 +121,10 @@ type Demotable interface {
 // Poll, HaltReplication, Stop and Demote can return it. Stop and Demote disconnect the clients then.
 var ErrHung = errors.New("the server hangs")
 
+// ErrCheckpointFails means that the server has tried to write a checkpoint, and has failed. It may not start
+// again, and its replicas can have the same damage. So it may be the last one that works.
+var ErrCheckpointFails = errors.New("the checkpoint of the primary fails")
+
 // ErrDisobeys means that a volatile server still serves clients after Stop or Demote.
 var ErrDisobeys = errors.New("the server does not obey, and may accept writes")
 

@@ -288,6 +288,9 @@ type Source struct {
 	// ReusesGTIDs reports that this primary has other rows under the GTIDs of the local data.
 	// It is for [Server.Repair], and no other host can send it.
 	ReusesGTIDs bool `json:"-"`
+	// IsStrict reports that this primary goes on waiting for a member of its sync group that is known to differ.
+	// It is for [Server.Follow], and no other host can send it.
+	IsStrict bool `json:"-"`
 }
 
 // LogEnd is how far the log of a primary went at its last poll. Replicas measure their lag with it.

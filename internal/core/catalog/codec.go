@@ -70,6 +70,7 @@ import (
 //	  uint32 rank       = 31;        // see Candidate.Rank; at most 255
 //	  uint32 preempt    = 32;        // see Candidate.Preempt; in milliseconds
 //	  uint32 choice     = 34;        // bits of Choice: 1 follows, 2 chosen, 4 able
+//	  bool   resort     = 35;        // see Candidate.LastResort
 //	}
 //
 //	message Key {
@@ -174,6 +175,7 @@ func appendRecord(b []byte, r *Record) []byte {
 	b = wire.AppendUint(b, 31, uint64(s.candidate.Rank))
 	b = wire.AppendUint(b, 32, uint64(s.candidate.Preempt.Milliseconds()))
 	b = wire.AppendUint(b, 34, s.candidate.Choice.bits())
+	b = wire.AppendUint(b, 35, protowire.EncodeBool(s.candidate.LastResort))
 	return append(b, s.unknown...)
 }
 
@@ -349,6 +351,9 @@ func decodeRecord(b []byte) (Record, error) {
 		case 34:
 			v, err = f.Uint(7)
 			extras.candidate.Choice = Choice{Follows: v&1 != 0, Chosen: v&2 != 0, Able: v&4 != 0}
+		case 35:
+			_, err = f.Uint(1)
+			extras.candidate.LastResort = true
 		default:
 			unknown = append(unknown, f.Raw...)
 		}

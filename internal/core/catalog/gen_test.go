@@ -104,7 +104,9 @@ var kinds = []func(Record) Record{
 	func(r Record) Record { return r.WithCandidate(Candidate{Choice: Choice{Chosen: true}}) },
 	func(r Record) Record { return r.WithCandidate(Candidate{Single: true, Rank: 255, Preempt: 36e8}) },
 	func(r Record) Record { return r.WithClaim(Claim{Proof: "0123456789abcdef", Required: true}) },
-	func(r Record) Record { return r.WithCandidate(Candidate{Undecided: true, Asynchronous: true}) },
+	func(r Record) Record {
+		return r.WithCandidate(Candidate{Undecided: true, Asynchronous: true, LastResort: true})
+	},
 	func(r Record) Record { r.Port = 81; return r.WithText("\x03a=b\x00") },
 	func(r Record) Record { r.Static, r.Checked = false, false; return r.WithTarget("www.example.") },
 	func(r Record) Record { r.Static, r.Checked = false, false; return r.WithTarget("mysql-server.x") },
@@ -117,7 +119,7 @@ var (
 	})
 	genUnknown = rapid.Custom(func(t *rapid.T) string {
 		var b []byte
-		num := protowire.Number(35)
+		num := protowire.Number(36)
 		for range rapid.IntRange(0, 2).Draw(t, "fields") {
 			num += protowire.Number(rapid.IntRange(0, 20).Draw(t, "gap"))
 			if rapid.Bool().Draw(t, "varint") {

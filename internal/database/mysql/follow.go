@@ -43,7 +43,8 @@ func (s *Server) follow(ctx context.Context, own database.PositionReport, from d
 	}
 	confirms := parseConnInfo(from.ConnInfo).admits(s.Self)
 	// The primary soon learns of missing rows, and gives this host an account that does not acknowledge.
-	if missing := s.filters.missingRows(); confirms && missing.Any() {
+	// With strict, it does so only if it has a spare replica.
+	if missing := s.filters.missingRows(); confirms && missing.Any() && !from.IsStrict {
 		return missing.Err()
 	}
 	account := accountOf(s.Self, from.Timeline, confirms)

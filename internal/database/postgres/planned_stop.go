@@ -2,11 +2,13 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"syscall"
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database"
 	"murakumo/internal/database/service"
 )
 
@@ -18,10 +20,17 @@ type plannedStopper struct {
 	validator *configValidator
 }
 
+// checkpointFailed is the code of "checkpoint request failed", whatever has stopped the checkpointer. A
+// statement that is canceled or not allowed has another one.
+const checkpointFailed = "XX000"
+
 // checkpoint writes what the primary would have to write when it stops.
 func (pl *plannedStopper) checkpoint(ctx context.Context) error {
 	return pl.local.withSession(ctx, func(c *session) error {
 		_, err := c.row(ctx, "CHECKPOINT")
+		if refused, ok := errors.AsType[statementError](err); ok && refused.code == checkpointFailed {
+			return fmt.Errorf("%w: %w", database.ErrCheckpointFails, err)
+		}
 		return err
 	})
 }

@@ -47,7 +47,7 @@ func (s *step) trackNewcomers() {
 
 // mayBeAdmitted reports whether a replica is outside the sync group, and commits may wait for it.
 func (s *step) mayBeAdmitted(host netip.Addr) bool {
-	isWanted := s.cfg.Synchronous > 0 && !s.isAsynchronous(host)
+	isWanted := s.cfg.Synchronous > 0 && !s.isUnwanted(host)
 	return isWanted && s.isStreaming(host) && !s.Lease.Topology.newest().Has(host)
 }
 
@@ -100,7 +100,11 @@ func (s *step) targetQueried(ev TaskDone) {
 		return
 	}
 	s.recordPrimary(ev.Source)
-	if s.isAdmitted() && !s.env.Paused {
+	switch {
+	case !s.isAdmitted() || s.env.Paused:
+	case s.cfg.Strict && s.Server.Differs.Any(): // commits wait for it, and only Follow lets such a server acknowledge
+		s.haltReplication()
+	default:
 		s.emit(StartAcknowledging{TaskID: s.startTask(Acknowledging), Source: ev.Source})
 	}
 }

@@ -37,6 +37,9 @@ type Situation struct {
 	// [State.ConfirmsNothing] and [State.LeavesSyncGroup]). If a host is still missing here, commits only wait for one host
 	// too many.
 	Asynchronous []netip.Addr
+	// LastResorts are the hosts with strict that are known to differ. They leave the sync group only if commits
+	// then wait for as many replicas as before.
+	LastResorts []netip.Addr
 	// Barred are the hosts that publish that they do not take over now: they are unhealthy, drained or reserved.
 	Barred []netip.Addr
 	// Lagging are the replicas that need long to apply their log, see [State.LateBy].

@@ -38,19 +38,9 @@ func (s *step) trackFinding() {
 	if s.Server.Differs.Any() && s.hasOurData() {
 		w.Finding.Faults = s.Server.Differs
 	}
-	if countingFaults(s.Server, *w).Any() && !s.isNeededByStrict() {
+	if countingFaults(s.Server, *w).Any() {
 		w.Finding.ConfirmsNothing = true
 	}
-}
-
-// isNeededByStrict reports whether a differing replica must not ask to leave the sync group, because
-// the primary might then confirm commits alone. A replica that does not stream leaves without asking,
-// if strict allows that.
-func (s *step) isNeededByStrict() bool {
-	t := s.AsReplica.Topology
-	otherReplicas := len(t.newest().Without(s.cfg.Self)) - 1
-	isSpare := s.Server.Streaming && otherReplicas >= s.cfg.Synchronous
-	return s.cfg.Strict && !t.leavesOut(s.cfg.Self) && !isSpare
 }
 
 // forgetFinding is for data that a copy has replaced, or that become those of the database.
@@ -63,5 +53,6 @@ func (s *step) forgetFinding() {
 // Differs returns the finding because of which the data of this host do not count, or nil.
 func (s State) Differs() problem.Faults { return countingFaults(s.Server, s.Data.Watermark) }
 
-// ConfirmsNothing reports whether the primary should leave this host out of its sync group.
+// ConfirmsNothing reports whether the primary should leave this host out of its sync group. With strict,
+// only the primary knows whether it can: see [Situation.LastResorts].
 func (s State) ConfirmsNothing() bool { return s.Data.Watermark.Finding.ConfirmsNothing }

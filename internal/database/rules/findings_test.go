@@ -112,21 +112,45 @@ func TestLastPrimaryIsTheReference(t *testing.T) {
 
 // With strict, no finding lets the primary confirm commits alone.
 func TestFindingWithStrict(t *testing.T) {
-	for _, c := range []struct {
-		name              string
-		group             database.SyncGroup
-		streaming, leaves bool
+	one, two := addrOf(1), addrOf(2)
+	for name, c := range map[string]struct {
+		streaming, differ, asynchronous []netip.Addr
+		want                            database.SyncGroup
 	}{
-		{"the only replica", pair, true, false},
-		{"one of two", three, true, true},
-		{"both may have stopped", three, false, false},
-		{"it is outside", withoutThisHost, false, true},
+		"one of two differs":             {streaming: three.Hosts[1:], differ: []netip.Addr{two}, want: pair},
+		"both differ":                    {streaming: three.Hosts[1:], differ: three.Hosts[1:], want: three},
+		"the spare one has just gone":    {streaming: []netip.Addr{two}, differ: []netip.Addr{two}, want: pair},
+		"the other one must not confirm": {streaming: three.Hosts[1:], differ: []netip.Addr{one}, asynchronous: []netip.Addr{two}, want: pair},
 	} {
-		n := newNode(t)
-		n.strict = true
-		n.AsReplica.Topology, n.Server.Streaming = topologyOf(1, 3, 7, c.group), c.streaming
-		if n.find(); n.ConfirmsNothing() != c.leaves || !n.Data.Assessment.Differs {
-			t.Errorf("%s: %+v", c.name, n.Data.Watermark.Finding)
+		n := primaryOf(t)
+		n.strict, n.at.LastResorts, n.at.Asynchronous = true, c.differ, c.asynchronous
+		for range 2 * silenceTimeout / time.Second {
+			n.now = n.now.Add(time.Second)
+			for n.poll(c.streaming...); !n.isIdle(); {
+				n.step(n.done(TaskDone{}))
+			}
+		}
+		if got := n.Lease.Topology.newest(); !got.Equal(c.want) {
+			t.Errorf("%s: the group is %v", name, got)
+		}
+	}
+}
+
+// With strict, commits wait for a member of the sync group whatever its rows are. So it has to acknowledge them.
+func TestDifferingMemberConfirmsWithStrict(t *testing.T) {
+	primary := database.Source{Host: addrOf(1), PositionReport: reportOf(3, 100), Writable: true}
+	topology := TaskDone{Token: 7, Topology: topologyOf(1, 3, 7, pair)}
+	n := newNode(t)
+	n.strict, n.Server.NeedsAdmission, n.Server.Differs = true, true, someFinding
+	n.expect("QueryServer", n.done(topology))
+	n.expect("HaltReplication", n.done(TaskDone{Source: primary}))
+	n.expect("ReadTopology", n.done(TaskDone{Report: reportOf(3, 100)}))
+	n.expect("QueryServer", n.done(topology))
+	for _, strict := range []bool{false, true} {
+		cfg := Config{Self: addrOf(0), Synchronous: 1, Strict: strict}
+		_, effects := Step(cfg, n.State, n.now, n.at, n.done(TaskDone{Source: primary}))
+		if follow := effects[0].(Follow); follow.Source.IsStrict != strict {
+			t.Errorf("with strict %v, it follows %+v", strict, follow.Source)
 		}
 	}
 }

@@ -238,6 +238,7 @@ func (s *step) primaryQueried(ev TaskDone) {
 	case isContinued:
 		s.Process.Fence = max(s.Process.Fence, t.Token)
 		s.Data.ReplicationHalted = false
+		from.IsStrict = s.cfg.Strict
 		s.emit(Follow{TaskID: s.startTask(Joining), Own: own, Source: from})
 	default:
 		s.repairData(from)

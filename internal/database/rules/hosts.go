@@ -72,3 +72,13 @@ func (s *step) isAsynchronous(host netip.Addr) bool {
 func (s *step) withoutAsynchronous(hosts []Peer) []Peer {
 	return without(hosts, func(p Peer) bool { return s.isAsynchronous(p.Host) })
 }
+
+// isUnwanted reports whether commits wait for a host at most because strict needs it.
+func (s *step) isUnwanted(host netip.Addr) bool {
+	return s.isAsynchronous(host) || slices.Contains(s.env.LastResorts, host)
+}
+
+// withoutUnwanted returns the hosts for which commits should wait.
+func (s *step) withoutUnwanted(hosts []Peer) []Peer {
+	return without(hosts, func(p Peer) bool { return s.isUnwanted(p.Host) })
+}

@@ -48,6 +48,12 @@ func (s *step) lead() {
 		s.leadUnseen()
 		return
 	}
+	if s.awaitsUnloggedRecord() {
+		if s.isIdle() {
+			s.recordUnlogged()
+		}
+		return
+	}
 	if s.env.Paused {
 		s.leadInPause()
 		return
@@ -65,8 +71,6 @@ func (s *step) lead() {
 	case s.isStopDue():
 		s.stop()
 	case !s.isIdle() || !s.isRetryDue():
-	case s.hasUnrecordedUnlogged():
-		s.recordUnlogged()
 	case failure != nil:
 		s.giveUpPrimary(failure)
 	default:

@@ -24,7 +24,7 @@ func (s *step) wantedSyncGroup() database.SyncGroup {
 			present = append(present, p)
 		}
 	}
-	wanted := s.groupWith(s.withoutLagging(s.withoutAsynchronous(present)))
+	wanted := s.groupWith(s.withoutLagging(s.withoutUnwanted(present)))
 	switch {
 	case !s.cfg.Strict || wanted.Acks >= min(newest.Acks, s.cfg.Synchronous):
 		return wanted
@@ -32,7 +32,7 @@ func (s *step) wantedSyncGroup() database.SyncGroup {
 		// A member has become asynchronous when its daemon restarted.
 		return s.groupWith(s.withoutAsynchronous(s.otherHosts()))
 	}
-	return newest // commits wait
+	return newest // commits wait, or a member that differs confirms them
 }
 
 // withoutLagging removes the replicas that lag or still catch up from a list, if enough other

@@ -17,6 +17,9 @@ func (m *model) advance(i int, ev Event) {
 	for j := range m.n {
 		if j != i && h.met[j] {
 			at.Hosts = append(at.Hosts, Peer{modelserver.Addr(j), m.linked(i, j) && m.hosts[j].state == running})
+			if m.rule.Strict && m.hosts[j].step.ConfirmsNothing() {
+				at.LastResorts = append(at.LastResorts, modelserver.Addr(j))
+			}
 		}
 	}
 	for _, j := range m.asynchronousHosts(i) {

@@ -241,6 +241,8 @@ func (m *model) isForgotten(i int, known Lineage) bool {
 }
 
 // hasForgottenAllCommits reports whether only hosts that a host has forgotten have all confirmed transactions.
+// A lineage keeps maxPromotions promotions. After so many attempts, the data of a living host no longer count, and a
+// promotion that names it as lost gives up what only it has. That is a limit, so the operator does not order it here.
 func (m *model) hasForgottenAllCommits(i int) (isForgotten bool) {
 	for j := range m.n {
 		if m.hosts[j].isComplete() && m.confirmedOn(j) == m.truth.Len {

@@ -129,6 +129,11 @@ func (m *model) staysHolder(i int) bool {
 // checkFloor fails if the stored floor would make a takeover wait that has enough reports: it has to
 // be on so many hosts of some sync group that one of them reports. Hosts with lost data never count.
 func (m *model) checkFloor() {
+	for i := range m.n {
+		if h := &m.hosts[i]; h.Log.Len >= h.acknowledged { // it has all of that again
+			h.acknowledged = 0
+		}
+	}
 	t := m.topology
 	if !m.floors || m.volatile || len(t.SyncGroups) == 0 || t.Floor.top().Timeline < t.Lineage.Loss {
 		return
@@ -136,8 +141,12 @@ func (m *model) checkFloor() {
 	isBelow := func(host netip.Addr) bool {
 		i := modelserver.HostOf(host)
 		h := &m.hosts[i]
+		own := m.servers.History(i, h.Log.Len)
+		// Floor.Unapplied is there to make a takeover wait for a host that has lost what it had
+		// acknowledged, and not applied. Nothing excuses a host that is below Floor.Position.
 		hasLostAcks := h.UnprovenAcks || h.Log.Len < h.acknowledged
-		return h.isComplete() && !hasLostAcks && !t.Floor.isReachedBy(m.servers.History(i, h.Log.Len))
+		lacksApplied := t.Floor.Position.Timeline >= t.Lineage.Loss && !reaches(own, t.Floor.Position)
+		return h.isComplete() && (lacksApplied || !hasLostAcks && !t.Floor.isReachedBy(own))
 	}
 	if t.awaitedHosts(isBelow) == nil {
 		m.fail("the floor %+v is higher than what a takeover is sure to find", t.Floor)

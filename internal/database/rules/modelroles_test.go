@@ -51,9 +51,7 @@ func (m *model) countConfirmers() {
 	able := m.confirmers(nobody)
 	for j := range m.n {
 		mayConfirm := m.hosts[j].Member && !m.async[j] && !m.partial[j]
-		// Until it has another copy, a host that has left out rows confirms nothing either. And no
-		// primary can wait for a new host of which it has not heard.
-		if mayConfirm && (m.hosts[j].Differs() || !m.isKnownToAll(j)) {
+		if mayConfirm && !m.isKnownToAll(j) { // no primary can wait for a new host of which it has not heard
 			able--
 		}
 	}
@@ -73,7 +71,7 @@ func (m *model) isKnownToAll(host int) bool {
 // asynchronousHosts returns for which hosts the files say that commits never wait. Those that another host does not know yet are missing.
 func (m *model) asynchronousHosts(seenBy int) (hosts []int) {
 	for i := range m.n {
-		if (m.async[i] || m.partial[i] || m.hosts[i].step.ConfirmsNothing() || m.hosts[i].step.LeavesSyncGroup(m.rule)) && i != seenBy && m.hosts[seenBy].met[i] {
+		if (m.async[i] || m.partial[i] || m.hosts[i].step.ConfirmsNothing() && !m.rule.Strict || m.hosts[i].step.LeavesSyncGroup(m.rule)) && i != seenBy && m.hosts[seenBy].met[i] {
 			hosts = append(hosts, i)
 		}
 	}

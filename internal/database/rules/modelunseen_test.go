@@ -108,7 +108,8 @@ func (m *model) expectUnseenStays(i int, next State, ev Event) {
 			clear(h.unseen.answered[:])
 		}
 	case PollFailed, ReplicaQueried, nil:
-		isServing := h.step.Phase == Primary
+		isRetrying := h.step.Duty.Waiting.Activates && !h.step.AsPrimary.CommitTested // h.takes has only the first attempt
+		isServing := h.step.Phase == Primary && !isRetrying
 		if !h.isUnseen() || !isServing || next.Phase == Primary || h.takes || h.gives || next.Polls.Failures < maxFailedPolls {
 			return
 		}

@@ -65,5 +65,6 @@ func (s *step) holdsUpCommits(host netip.Addr) bool {
 	members := slices.SortedStableFunc(slices.Values(s.AsPrimary.Stall.Members), mostAdvancedFirst)
 	place := slices.IndexFunc(members, func(m receiver) bool { return m.host == host })
 	mayHaveAcknowledged := place < s.EffectiveSyncGroup().Acks-1
-	return place >= 0 && !mayHaveAcknowledged && s.Polls.PolledAt.Sub(members[place].movedAt) >= silenceTimeout
+	hasAnswered := place >= 0 && members[place].received != 0 // an earlier release does not tell
+	return hasAnswered && !mayHaveAcknowledged && s.Polls.PolledAt.Sub(members[place].movedAt) >= silenceTimeout
 }

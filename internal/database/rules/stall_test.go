@@ -15,12 +15,14 @@ func TestStalledMemberLeavesTheGroup(t *testing.T) {
 		strict    bool
 		receives  uint64 // host 1 in each second. It is ahead of host 2, which receives nothing
 		confirms  bool
+		isUntold  bool // as by an earlier release
 		wantHosts int
 	}{
 		"none receives anything":              {acks: 1, wantHosts: 1},
 		"one receives a large transaction":    {acks: 1, receives: 1000, wantHosts: 2},
 		"one of two that are needed has all":  {acks: 2, wantHosts: 2},
 		"commits are confirmed, however slow": {acks: 1, confirms: true, wantHosts: 3},
+		"none tells what it has received":     {acks: 1, isUntold: true, wantHosts: 3},
 		"strict":                              {acks: 1, strict: true, wantHosts: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,6 +45,10 @@ func TestStalledMemberLeavesTheGroup(t *testing.T) {
 				}
 				n.now = n.now.Add(time.Second)
 				n.step(Polled{status})
+				if c.isUntold {
+					n.step(ReplicaQueried{Host: addrOf(1)}) // the query of host 2 fails
+					continue
+				}
 				n.step(ReplicaQueried{Host: addrOf(1), Received: 200 + second*c.receives})
 				n.step(ReplicaQueried{Host: addrOf(2), Received: 100})
 			}

@@ -28,6 +28,8 @@ func (s *step) leave(ev Leave) {
 	s.Lease.CallerWaits = true
 	s.expectOutcome(Transition{ID: ev.TransitionID})
 	switch {
+	case ev.Planned && s.Phase == Primary && s.awaitsUnloggedRecord():
+		s.AsPrimary.StopWantedSince = s.now
 	case s.env.Paused:
 		s.stepDown(Outcome{})
 	case ev.Planned && s.Phase == Leaving: // the stop is under way

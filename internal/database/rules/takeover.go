@@ -252,7 +252,7 @@ func (s *step) groupsAfterPromotion(reports []PositionReceived) []database.SyncG
 	for _, r := range reports {
 		replicas = append(replicas, Peer{Host: r.Host})
 	}
-	replicas = s.withoutAsynchronous(replicas)
+	replicas = s.withoutUnwanted(replicas)
 	if s.cfg.Strict && len(replicas) < s.cfg.Synchronous && len(s.lostHosts()) == 0 {
 		replicas = s.withoutAsynchronous(s.otherHosts()) // commits wait for them
 	}

@@ -10,6 +10,11 @@ func (s *step) hasUnrecordedUnlogged() bool {
 	return s.Server.Unlogged && !s.AsPrimary.UnloggedRecorded && s.cfg.Synchronous > 0
 }
 
+// awaitsUnloggedRecord reports whether the primary must not end its role yet, also in a pause or for a planned stop.
+func (s *step) awaitsUnloggedRecord() bool {
+	return s.hasUnrecordedUnlogged() || s.Server.Unlogged && s.Task.Kind == WritingTopology
+}
+
 // recordUnlogged makes one attempt: the server confirms further commits until it has ended.
 func (s *step) recordUnlogged() {
 	s.AsPrimary.UnloggedRecorded = true

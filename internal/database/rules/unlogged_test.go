@@ -27,3 +27,21 @@ func TestUnloggedCommitsAreRecorded(t *testing.T) {
 		}
 	}
 }
+
+// The primary is busy when it learns of such commits, and is told to leave before it has stored that.
+func TestUnloggedCommitsAreRecordedBeforeLeaving(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		n := primaryOf(t)
+		n.at.Paused, n.Task = paused, Task{Kind: SettlingSyncGroup, ID: 99}
+		n.step(Polled{database.Status{SystemID: "s", Unlogged: true, SyncGroup: database.UnknownSyncGroup}})
+		n.step(Leave{Planned: true})
+		n.expect("WriteTopology", n.done(TaskDone{Err: context.DeadlineExceeded}))
+		if n.step(nil); n.Phase != Primary || !n.Task.Topology.hasGroupWithoutAcks() {
+			t.Fatalf("paused: %v. It stores %+v in phase %d", paused, n.Task.Topology, n.Phase)
+		}
+		n.now = n.now.Add(retryInterval)
+		if n.step(n.done(TaskDone{})); n.Phase == Primary {
+			t.Errorf("paused: %v. It does not leave", paused)
+		}
+	}
+}

@@ -67,7 +67,7 @@ func (s *step) leadUnseen() {
 	case s.hangs():
 		s.stepDown(Outcome{Err: cmp.Or(s.Polls.HangsBecause.Err(), errNoResponse)})
 	default:
-		s.giveUpPrimary(s.primaryFault())
+		s.stepDown(Outcome{Err: s.primaryFault()})
 	}
 }
 
@@ -113,10 +113,11 @@ func (s *step) queryHolder() {
 
 // holderQueried halts an unseen replica, which restarts it, unless its primary is silent, too. The fault is
 // then one that both share, and the replica may be confirming commits. If the primary works, it serves the
-// clients meanwhile. If there is none, this host may have to take over.
+// clients meanwhile. If there is none, this host may have to take over. A former primary is never
+// spared: it confirms nothing, and may still accept writes.
 func (s *step) holderQueried(summaries map[netip.Addr]dbreport.Summary) {
 	for _, d := range summaries {
-		if d.IsSilentPrimary() {
+		if d.IsSilentPrimary() && !s.Data.Watermark.IsReference {
 			return
 		}
 	}

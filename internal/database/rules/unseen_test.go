@@ -78,6 +78,26 @@ func TestUnseenPrimaryEndsWithItsLease(t *testing.T) {
 	}
 }
 
+// The halt that follows can be far away, so the step down itself ends the writes.
+func TestUnseenPrimaryEndsForItsSuccessor(t *testing.T) {
+	n := primaryOf(t)
+	n.failPolls(maxFailedPolls-1, ReplicaQueried{Host: addrOf(1)}, ReplicaQueried{Host: addrOf(2)})
+	if effects := n.step(noSocket); n.Phase == Primary || !strings.Contains(effects, "Kill") {
+		t.Errorf("the effects are %q in phase %d", effects, n.Phase)
+	}
+}
+
+// The daemon starts after its lease has gone, and the new primary is silent, too.
+func TestUnseenFormerPrimaryIsHalted(t *testing.T) {
+	n := primaryOf(t)
+	n.State = State{Data: DataState{SystemID: "s", Watermark: n.Data.Watermark}}
+	if n.failPolls(maxFailedPolls); n.Task.Kind != QueryingHolder {
+		t.Fatalf("the task is %d", n.Task.Kind)
+	}
+	silent := dbreport.Summary{Role: dbreport.RolePrimary, SilentSince: n.now}
+	n.expect("HaltReplication", n.done(TaskDone{Summaries: map[netip.Addr]dbreport.Summary{addrOf(1): silent}}))
+}
+
 func TestUnseenPrimaryOutlivesItsDaemon(t *testing.T) {
 	restarted := func(take Take) (*node, string) {
 		n := newNode(t)

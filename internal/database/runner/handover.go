@@ -38,7 +38,7 @@ type Handover struct {
 	// QueryServer describes the server of a host.
 	QueryServer func(context.Context, netip.Addr) (database.Source, error)
 	// Checkpoint makes the primary write what it would write when it stops, and returns how long that
-	// took. It returns 0 if there is nothing to write, and CheckpointFailed if the server reports an error.
+	// took. It returns 0 if there was none, and CheckpointFailed for [database.ErrCheckpointFails].
 	Checkpoint func(context.Context) time.Duration
 	// Force lets the move go on although the checkpoint fails.
 	Force bool
@@ -53,10 +53,6 @@ var ErrNoCandidate = errors.New("no other host can take over")
 
 // CheckpointFailed is a result of [Handover.Checkpoint]. It travels between hosts.
 const CheckpointFailed time.Duration = -1
-
-// ErrCheckpointFails ends a preparation. A server that cannot write a checkpoint may not start again, and
-// its replicas can have the same damage. So it may be the last one that works.
-var ErrCheckpointFails = errors.New("the checkpoint of the primary fails")
 
 // Prepare returns the first candidate that keeps up with the primary, just after a checkpoint.
 //
@@ -150,7 +146,7 @@ func (h Handover) flush(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return errors.New(waitsFor)
 		case took == CheckpointFailed && !h.Force:
-			return ErrCheckpointFails
+			return database.ErrCheckpointFails
 		case took <= maxClientWait, hasStoppedShrinking:
 			return nil
 		}

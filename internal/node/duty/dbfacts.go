@@ -38,6 +38,9 @@ func (f dbFacts) situation() rules.Situation {
 		if e.Candidate().Asynchronous {
 			at.Asynchronous = append(at.Asynchronous, e.Owner)
 		}
+		if e.Candidate().LastResort {
+			at.LastResorts = append(at.LastResorts, e.Owner)
+		}
 		if !e.Candidate().Healthy || e.Candidate().Reserved {
 			at.Barred = append(at.Barred, e.Owner)
 		}

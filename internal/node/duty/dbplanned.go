@@ -2,6 +2,7 @@ package duty
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -58,7 +59,10 @@ func (d *Duties) handleCheckpoint(ctx context.Context, _ netip.Addr, args Checkp
 	begin := time.Now()
 	if err := server.Checkpoint(ctx); err != nil {
 		db.Log.Info("database: the checkpoint before a move has failed", "alias", db.name, "error", err)
-		return runner.CheckpointFailed
+		if errors.Is(err, database.ErrCheckpointFails) {
+			return runner.CheckpointFailed
+		}
+		return 0 // such as after a refused login, which says nothing about the data
 	}
 	return time.Since(begin)
 }

@@ -154,7 +154,9 @@ func (db *Database) describe() *why.Database {
 	s.Kind = db.cfg.Family()
 	s.Behind = s.Behind && s.Unready != ""
 	s.Unready = db.examiner.unready()
-	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || db.runner.State().ConfirmsNothing(), Discarded: db.server.Discarded()}
+	own := db.runner.State()
+	hasLeftGroup := own.ConfirmsNothing() && !own.AsReplica.Topology.CountsOn(db.runner.Config.Self)
+	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || hasLeftGroup, Discarded: db.server.Discarded()}
 	d.NeedsWait = db.cfg.Kind == "redis"
 	if s.Role == dbreport.RoleReplica {
 		d.Lag = db.runner.State().Staleness(time.Now()).Seconds()

@@ -78,9 +78,9 @@ func (c *Commands) prepare(ctx context.Context, s roster.Service, from, planned 
 	h.Force = how.force
 	to, err := h.Prepare(ctx)
 	switch {
-	case errors.Is(err, runner.ErrCheckpointFails):
+	case errors.Is(err, database.ErrCheckpointFails):
 		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: the log of the server there has the reason. It may not start again, "+
-			"and its replicas may have the same damage. Nothing was changed. To move all the same: mrkmctl move %s %s --force",
+			"and its replicas may have the same damage. Nothing was changed. To move it all the same, also before a drain or a restart: mrkmctl move %s %s --force",
 			s.Name, c.label(from), err, shell.Word(s.Name), shell.Word(c.label(planned)))
 	case errors.Is(err, runner.ErrNoCandidate):
 		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: mrkmctl why %s", s.Name, c.label(from), err, shell.Word(s.Name))

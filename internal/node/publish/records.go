@@ -121,7 +121,8 @@ func (r *Records) withState(rec catalog.Record, c nameState) catalog.Record {
 			candidate.Lease = r.leaseID
 		}
 		if db := d.Database; db != nil {
-			candidate.Reserved, candidate.Asynchronous = !db.TakesOver, !db.Confirms || c.partial
+			candidate.Reserved, candidate.Asynchronous = !db.TakesOver, !db.Confirms || c.partial && !db.Strict
+			candidate.LastResort = c.partial && db.Strict
 			rec = rec.WithClaim(catalog.NewClaim(d.Keyring(), r.cat.View().Self()))
 		}
 		rec = rec.WithCandidate(candidate)
@@ -218,7 +219,7 @@ func (r *Records) SetReads(name string, primary bool) {
 }
 
 // SetPartial publishes whether the data of this node lack rows of a database, or are about to be replaced.
-// Commits wait for other nodes then.
+// Commits wait for other nodes then; with strict, only if there are enough of them.
 func (r *Records) SetPartial(name string, partial bool) {
 	r.change(name, func(c *nameState) { c.partial = partial })
 }

@@ -185,9 +185,9 @@ func (d *driver) TestCommit(ctx context.Context) error {
 func (d *driver) Checkpoint(context.Context) error {
 	return d.do(func() error {
 		if d.db.faults[d.host].FailsCheckpoints {
-			return modelserver.ErrFailed
+			return database.ErrCheckpointFails
 		}
-		return nil
+		return d.db.faults[d.host].Login
 	})
 }
 
