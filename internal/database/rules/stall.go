@@ -9,7 +9,8 @@ import (
 
 // This file finds the members of the sync group that stay connected and acknowledge nothing, as with a
 // full disk. The primary sees only that commits wait. So it asks the members how much they have received:
-// one that is still receiving a large transaction holds nothing up.
+// one that is still receiving a large transaction holds nothing up. One that answers no query during the whole
+// stall counts as stuck: MariaDB reports no status while it waits for room on its disk.
 
 // StallState lives while the same commits wait for the same sync group.
 type StallState struct {
@@ -23,6 +24,7 @@ type receiver struct {
 	host     netip.Addr
 	received uint64    // its latest answer; 0: there is none
 	movedAt  time.Time // when that last changed, or when the stall began
+	isUntold bool      // it answers without that number, as an earlier release does
 }
 
 // trackStall follows each status of a primary. groupHasChanged is about the group of the server.
@@ -53,7 +55,7 @@ func (s *step) noteReceived(ev ReplicaQueried) {
 		if member.received != 0 && ev.Received > member.received {
 			members[i].movedAt = s.now
 		}
-		members[i].received = ev.Received
+		members[i].received, members[i].isUntold = ev.Received, ev.Received == 0
 	}
 	s.AsPrimary.Stall.Members = members
 }
@@ -65,6 +67,6 @@ func (s *step) holdsUpCommits(host netip.Addr) bool {
 	members := slices.SortedStableFunc(slices.Values(s.AsPrimary.Stall.Members), mostAdvancedFirst)
 	place := slices.IndexFunc(members, func(m receiver) bool { return m.host == host })
 	mayHaveAcknowledged := place < s.EffectiveSyncGroup().Acks-1
-	hasAnswered := place >= 0 && members[place].received != 0 // an earlier release does not tell
-	return hasAnswered && !mayHaveAcknowledged && s.Polls.PolledAt.Sub(members[place].movedAt) >= silenceTimeout
+	isKnown := place >= 0 && !members[place].isUntold
+	return isKnown && !mayHaveAcknowledged && s.Polls.PolledAt.Sub(members[place].movedAt) >= silenceTimeout
 }

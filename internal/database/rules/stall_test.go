@@ -18,12 +18,12 @@ func TestStalledMemberLeavesTheGroup(t *testing.T) {
 		isUntold  bool // as by an earlier release
 		wantHosts int
 	}{
-		"none receives anything":              {acks: 1, wantHosts: 1},
-		"one receives a large transaction":    {acks: 1, receives: 1000, wantHosts: 2},
-		"one of two that are needed has all":  {acks: 2, wantHosts: 2},
-		"commits are confirmed, however slow": {acks: 1, confirms: true, wantHosts: 3},
-		"none tells what it has received":     {acks: 1, isUntold: true, wantHosts: 3},
-		"strict":                              {acks: 1, strict: true, wantHosts: 3},
+		"none receives anything":                 {acks: 1, wantHosts: 1},
+		"one receives a large transaction":       {acks: 1, receives: 1000, wantHosts: 2},
+		"one of two that are needed has all":     {acks: 2, wantHosts: 2},
+		"commits are confirmed, however slow":    {acks: 1, confirms: true, wantHosts: 3},
+		"one does not tell, one does not answer": {acks: 1, isUntold: true, wantHosts: 2},
+		"strict":                                 {acks: 1, strict: true, wantHosts: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := primaryOf(t)
