@@ -2,10 +2,15 @@ package postgres
 
 import (
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
 	"strconv"
 	"syscall"
 	"testing"
 	"time"
+
+	"murakumo/internal/database"
 )
 
 // The primary is idle, so nothing has shown that a replica acknowledges nothing. PostgreSQL would wait for
@@ -37,5 +42,31 @@ func TestStopLeavesStuckReplica(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// Only a checkpoint that the server has tried to write can keep a primary from moving.
+func TestFailedCheckpoint(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 0)
+	c.Take(0)
+	primary := c.Hosts[0]
+	server := primary.Server.(interface{ Checkpoint(context.Context) error })
+	data, err := primary.SQL("SHOW data_directory")
+	if err := errors.Join(err, server.Checkpoint(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Remove(filepath.Join(data, "pg_logical", "snapshots")); err != nil {
+		t.Fatal(err)
+	}
+	if err := server.Checkpoint(t.Context()); !errors.Is(err, database.ErrCheckpointFails) {
+		t.Errorf("without a directory that it needs: %v", err)
+	}
+	primary.Stop()
+	if err := primary.Server.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	if err := server.Checkpoint(t.Context()); err == nil || errors.Is(err, database.ErrCheckpointFails) {
+		t.Errorf("without a login: %v", err)
 	}
 }
