@@ -42,8 +42,8 @@ var incidents = []incident{
 	},
 	{
 		name: "leftover process on the port", cause: func(t *testing.T, n *night) func() { return n.serve(0, "web", says("-ERR shutting down")) }, alias: "web",
-		page: `the check of web fails on server-01: … "-ERR shutting down" … (port 8080 belongs to e2e.test, process `,
-		why:  `web has been active on server-02 … because the health check on server-01 failed … "-ERR shutting down" … (port 8080 belongs to e2e.test, process … Repair the service on server-01`,
+		page: `the check of web fails on server-01: … no match before the server closed the connection … (port 8080 belongs to e2e.test, process `,
+		why:  `web has been active on server-02 … because the health check on server-01 failed … no match before the server closed the connection … (port 8080 belongs to e2e.test, process … Repair the service on server-01`,
 	},
 	{
 		name: "certificate expired", cause: func(t *testing.T, n *night) func() { return n.serve(0, "shop", n.expired) }, alias: "shop",
