@@ -153,13 +153,14 @@ func (s *Server) Repair(
 	if !errors.Is(err, database.ErrNeedsCopy) { // nothing is discarded
 		return r, "", err
 	}
-	s.discarded.Add(countDiverged(r, from))
+	count := countDiverged(r, from)
+	s.discarded.Add(count)
 	hint := ""
 	if maintenance := c.maintenanceHint(ctx, extra); maintenance.Any() {
 		hint = "; " + maintenance.String()
 	}
-	return r, fmt.Sprintf("transactions of this host (%s; kept aside with the earlier data of %s%s)",
-		extra, s.DataDir, hint), err
+	return r, fmt.Sprintf("transactions of this host (at least %d, ending with %s; kept aside with the earlier data of %s%s)",
+		count, extra, s.DataDir, hint), err
 }
 
 // countDiverged returns how many transactions own has after the fork of the primary's history, or 1
