@@ -54,7 +54,7 @@ func TestRoleNeedsChoiceOfCertificate(t *testing.T) {
 		listener(others, role+", insecure=false"):                                            false,
 		listener(others, role+", name='db.example'"):                                         false,
 		listener(others, "redis_check "+login):                                               false,
-		listener(others, "redis_check role='master', tls=true"):                             false,
+		listener(others, "redis_check role='master', tls=true"):                              false,
 		listener("'10.0.0.1:6379', '127.0.0.1:6380'", role):                                  false,
 		`alias: [{name: db, follow: "sentinel_check 'db', host='10.0.0.2', ` + login + `"}]`: true,
 		`alias: [{name: db, follow: "sentinel_check 'db', ` + login + `"}]`:                  false,
