@@ -148,7 +148,7 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 	{"units", of(func(a *aliasEntry) *[]string { return &a.duty.Units }, unitList), "", AtReload,
 		"Units of systemd that run only on the active node. They start in this order, stop in reverse, and are watched ([more](units.md))."},
 	{"fence", of(func(a *aliasEntry) *bool { return &a.duty.Fence }, choice([]string{"watchdog", "none"}, true, false)).protects().unless(func(a *aliasEntry) bool { return !a.duty.Fence }).with(need{"units", "needs units, which the fence keeps from running on two hosts"}), "none", AtStart,
-		"With `exclusive`: the watchdog **resets a host** that has lost the lease and cannot stop its units. The next host waits for that ([more](units.md#the-fence))."},
+		"With `exclusive`: the watchdog **resets a host** that has lost the lease and cannot stop its units. The next host waits for that ([more](fence.md))."},
 	{"on-activate", of(func(a *aliasEntry) *Command { return &a.duty.OnActivate }, commandLine), "", AtReload,
 		"Runs with the arguments `address name active` when this node becomes active, before it gets the VIP."},
 	{"on-inactivate", of(func(a *aliasEntry) *Command { return &a.duty.OnInactivate }, commandLine), "", AtReload,
