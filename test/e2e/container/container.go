@@ -42,7 +42,7 @@ type Host struct {
 type Folder struct{ From, To string }
 
 // disk is a process that keeps what a host writes, in a mount namespace of its own, until the test closes its input.
-const disk = `mount -t tmpfs tmpfs /mnt; mkdir /mnt/upper /mnt/work /mnt/root; echo; exec cat`
+const disk = `mount -t tmpfs tmpfs /mnt; mkdir /mnt/upper /mnt/work /mnt/root /mnt/dev; echo; exec cat`
 
 // boot mounts the files of a host and becomes its systemd. Its arguments are a folder for the socket that
 // systemd notifies, the name of the host, and both paths of each shared folder. Units that would reach the
@@ -66,6 +66,9 @@ for device in null zero full random urandom tty; do
 	touch dev/$device
 	mount --bind /dev/$device dev/$device
 done
+for device in /mnt/dev/*; do
+	if test -b "$device"; then cp -a "$device" dev/ && share='` + shareMounts + `;'; fi
+done
 mount -t tmpfs -o mode=755 tmpfs run
 mkdir run/notify
 mount --bind "$notify" run/notify
@@ -84,7 +87,7 @@ ip link set lo up
 mkdir old
 pivot_root . old
 exec env -i container=test PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin NOTIFY_SOCKET=/run/notify/socket \
-	/bin/sh -c 'umount -l /old; rmdir /old; exec /lib/systemd/systemd --system --unit=multi-user.target --log-target=null' </dev/null >/dev/null 2>&1
+	/bin/sh -c 'umount -l /old; rmdir /old; '"$share"' exec /lib/systemd/systemd --system --unit=multi-user.target --log-target=null' </dev/null >/dev/null 2>&1
 `
 
 // Start boots a host. It ends with the test.
