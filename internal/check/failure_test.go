@@ -65,7 +65,7 @@ func leaks(t *testing.T) []leak {
 			"replica of 10.0.0.1:3306, but replication has stopped: changes are not applied: error 1062: duplicate key"},
 		{"mysql_role 'app', nil, PORT, role='master'", queries(version, table(status, []string{marker, "3306", "Yes", "Yes", "0", "0", ""})), "replica of another host"},
 		{"mysql_role 'app', nil, PORT", queries(version, table(status, []string{"", "", "Yes", "Yes", marker, "0", ""})), "no number"},
-		{"mysql_role 'app', nil, PORT", queries(version, none, group, table([]string{"MEMBER_STATE"}, []string{marker})), "is not ONLINE"},
+		{"mysql_role 'app', nil, PORT", queries(version, none, group, table([]string{"MEMBER_STATE", "is_self"}, []string{marker, "1"})), "is not ONLINE"},
 		{"postgres_check 'app', nil, PORT", script(line), "not from a PostgreSQL server"},
 		{"postgres_check 'app', nil, PORT", script("N", refusal), "SQLSTATE 28P01: password authentication failed"},
 		{"postgres_check 'app', nil, PORT", script("N", message('E', "SFATAL\x00C"+marker+"\x00Mno\x00\x00")), "unexpected response"},

@@ -82,6 +82,9 @@ func mysqlReplication(query func(string) ([]map[string]string, error)) ([]replic
 	return states, nil
 }
 
+// groupMembers lists the members of a group as this server sees them.
+const groupMembers = "SELECT *, MEMBER_ID = @@server_uuid AS is_self FROM performance_schema.replication_group_members"
+
 // groupLag is how long ago the oldest transaction was committed that a member of a group applies now.
 const groupLag = "SELECT TIMESTAMPDIFF(SECOND, MIN(APPLYING_TRANSACTION_ORIGINAL_COMMIT_TIMESTAMP), NOW()) AS seconds" +
 	" FROM performance_schema.replication_applier_status_by_worker WHERE CHANNEL_NAME = 'group_replication_applier' AND APPLYING_TRANSACTION <> ''"
@@ -96,14 +99,17 @@ func mysqlGroup(query func(string) ([]map[string]string, error), writable bool) 
 	if len(name) == 0 || name[0]["Value"] == "" {
 		return []replication{{writable: writable}}, nil
 	}
-	rows, err := query("SELECT * FROM performance_schema.replication_group_members WHERE MEMBER_ID = @@server_uuid")
+	members, err := query(groupMembers)
 	if err != nil {
 		return nil, failf("reading the state in the group: %s", err)
 	}
-	state := "OFFLINE"
-	if len(rows) > 0 {
-		state = rows[0]["MEMBER_STATE"]
+	state, role := "OFFLINE", ""
+	for _, member := range members {
+		if member["is_self"] == "1" {
+			state, role = member["MEMBER_STATE"], member["MEMBER_ROLE"]
+		}
 	}
+	voters := countVoters(members)
 	s := replication{isReplica: true, source: textf("its group")}
 	switch {
 	case state == "OFFLINE":
@@ -111,12 +117,25 @@ func mysqlGroup(query func(string) ([]map[string]string, error), writable bool) 
 		return []replication{{stopped: textf("it has not joined its group")}}, nil
 	case state != "ONLINE":
 		s.stopped = textf("its state in the group is %s", oneOf(state, []own{"RECOVERING", "ERROR", "UNREACHABLE"}, "not ONLINE"))
-	case rows[0]["MEMBER_ROLE"] == "PRIMARY", rows[0]["MEMBER_ROLE"] == "" && writable: // MySQL 5.7 shows no role
+	case voters <= len(members)/2:
+		// It stays ONLINE and keeps its role, but its commits block, and the others may have another primary.
+		return nil, failf("it has no majority in its group: it reaches %d of %d members", voters, len(members))
+	case role == "PRIMARY", role == "" && writable: // MySQL 5.7 shows no role
 		return []replication{{writable: writable}}, nil
 	default:
 		s.lag, s.lagUnknown = mysqlGroupLag(query)
 	}
 	return []replication{s}, nil
+}
+
+// countVoters counts as MySQL does: each member votes unless it is unreachable, also while it recovers.
+func countVoters(members []map[string]string) (voters int) {
+	for _, member := range members {
+		if member["MEMBER_STATE"] != "UNREACHABLE" {
+			voters++
+		}
+	}
+	return voters
 }
 
 func mysqlGroupLag(query func(string) ([]map[string]string, error)) (seconds float64, unknown text) {

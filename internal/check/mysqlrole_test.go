@@ -32,12 +32,11 @@ func TestMySQLReplication(t *testing.T) {
 	}
 	of := textf("10.0.0.1:3306")
 	const groupName = "SHOW GLOBAL VARIABLES LIKE 'group_replication_group_name'"
-	const groupMember = "SELECT * FROM performance_schema.replication_group_members WHERE MEMBER_ID = @@server_uuid"
 	none := []map[string]string(nil)
 	group := func(readOnly, state, role string) map[string]any {
 		return map[string]any{
 			first: server(readOnly, "8.4.3"), "SHOW REPLICA STATUS": none, groupName: []map[string]string{{"Value": "ce9be252-2b71-11e6-b8f4-00212844f856"}},
-			groupMember: []map[string]string{{"MEMBER_STATE": state, "MEMBER_ROLE": role}}, groupLag: []map[string]string{{"seconds": "7"}},
+			groupMembers: []map[string]string{{"MEMBER_STATE": state, "MEMBER_ROLE": role, "is_self": "1"}}, groupLag: []map[string]string{{"seconds": "7"}},
 		}
 	}
 	for name, c := range map[string]struct {
@@ -55,7 +54,7 @@ func TestMySQLReplication(t *testing.T) {
 			[]replication{{isReplica: true, source: textf("its group"), stopped: textf("its state in the group is RECOVERING")}}, ""},
 		"outside of its group": {group("0", "OFFLINE", ""), []replication{{stopped: textf("it has not joined its group")}}, ""},
 		"may not read the group": {map[string]any{first: server("1", "8.4.3"), "SHOW REPLICA STATUS": none, groupName: []map[string]string{{"Value": "x"}},
-			groupMember: &mysql.MySQLError{Number: 1142, Message: "SELECT command denied"}}, nil, "reading the state in the group: Error 1142: SELECT command denied"},
+			groupMembers: &mysql.MySQLError{Number: 1142, Message: "SELECT command denied"}}, nil, "reading the state in the group: Error 1142: SELECT command denied"},
 		"MySQL 5.7": {map[string]any{first: server("0", "5.7.44-log"), "SHOW REPLICA STATUS": unknown, "SHOW SLAVE STATUS": []map[string]string{older}},
 			[]replication{{isReplica: true, writable: true, source: of, lag: 7}}, ""},
 		"MariaDB": {map[string]any{first: server("0", "10.11.6-MariaDB"), "SHOW ALL SLAVES STATUS": []map[string]string(nil)},
@@ -153,7 +152,7 @@ func TestMySQLRoleResponses(t *testing.T) {
 	head := table([]string{"read_only", "version"}) // ends with a packet of 9 bytes
 	none := table([]string{"Source_Host"})
 	group := table([]string{"Variable_name", "Value"}, []string{"group_replication_group_name", "ce9be252-2b71-11e6-b8f4-00212844f856"})
-	member := table([]string{"CHANNEL_NAME", "MEMBER_STATE", "MEMBER_ROLE"}, []string{"group_replication_applier", "ONLINE", "SECONDARY"})
+	member := table([]string{"CHANNEL_NAME", "MEMBER_STATE", "MEMBER_ROLE", "is_self"}, []string{"group_replication_applier", "ONLINE", "SECONDARY", "1"})
 	// A row with an empty first column begins like an OK.
 	source := table([]string{"Replica_IO_State", "Source_Host", "Source_Port", "Replica_IO_Running", "Replica_SQL_Running", "Seconds_Behind_Source"},
 		[]string{"", "10.0.0.1", "3306", "Yes", "Yes", "5"})
@@ -188,6 +187,39 @@ func TestMySQLRoleResponses(t *testing.T) {
 			err := p(t.Context())
 			if err == nil || strings.Contains(err.Error(), "hunter2") || len(err.Error()) > 600 || strings.ContainsAny(err.Error(), "\x1b\r\n") {
 				t.Errorf("%q", err)
+			}
+		})
+	}
+}
+
+// TestMySQLGroupMajority: a member that is ONLINE passes only with a majority, whatever its role.
+func TestMySQLGroupMajority(t *testing.T) {
+	first := table([]string{"read_only", "version"}, []string{"0", "8.4.3"})
+	none := table([]string{"Source_Host"})
+	group := table([]string{"Value"}, []string{"ce9be252-2b71-11e6-b8f4-00212844f856"})
+	for _, c := range []struct{ role, others, want string }{
+		{"PRIMARY", "", ""},
+		{"PRIMARY", "ONLINE UNREACHABLE", ""},
+		{"PRIMARY", "RECOVERING", ""},
+		{"PRIMARY", "RECOVERING UNREACHABLE", ""},
+		{"SECONDARY", "UNREACHABLE ONLINE", ""},
+		{"PRIMARY", "UNREACHABLE", "1 of 2"},
+		{"PRIMARY", "UNREACHABLE UNREACHABLE", "1 of 3"},
+		{"PRIMARY", "ONLINE UNREACHABLE UNREACHABLE", "2 of 4"},
+		{"SECONDARY", "UNREACHABLE UNREACHABLE", "1 of 3"},
+	} {
+		t.Run(c.role+" "+c.others, func(t *testing.T) {
+			var rows [][]string
+			for state := range strings.FieldsSeq(c.others) {
+				rows = append(rows, []string{state, "SECONDARY", "0"})
+			}
+			members := table([]string{"MEMBER_STATE", "MEMBER_ROLE", "is_self"}, append(rows, []string{"ONLINE", c.role, "1"})...)
+			port, _ := mysqlQueryServer(t, first, none, group, members, none)
+			p := compile(t, "mysql_role 'root', 'hunter2', "+itoa(port))
+			if c.want == "" {
+				succeeds(t, p)
+			} else {
+				fails(t, p, "it has no majority in its group: it reaches "+c.want+" members")
 			}
 		})
 	}
