@@ -80,7 +80,7 @@ alias:
   # Another tool chooses the primary, such as Patroni, and the address follows it.
 #  - name: patroni
 #    vip: 10.0.0.109/24
-#    follow: http_get '/primary', [200], 8008
+#    follow: http_get '/primary', [200], 8008 and http_get '/health', [200], 8008
 
   # A service with a disk: these units of systemd start in order on the active host only.
 #  - name: files

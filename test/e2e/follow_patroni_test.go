@@ -31,13 +31,7 @@ func TestFollowPatroni(t *testing.T) {
 	needs.Root(t) // it measures, so it runs alone
 	l := newLab(t)
 	hosts := newDataHosts(t, l)
-	startPatroni(t, hosts)
-	hosts[0].psql("CREATE TABLE numbers (n int)")
-	for _, h := range hosts { // as the page advises
-		h.sh(t, `sed -i 's/restapi: {listen: "[0-9.]*/restapi: {listen: "0.0.0.0/' /etc/patroni/config.yml; systemctl reload patroni`)
-		h.wait(t, "Patroni listens everywhere", func() string { return contains(h.try("cat /proc/net/tcp"), "00000000:1F48") })
-	}
-	initFollow(t, "Patroni", hosts)
+	followPatroni(t, hosts)
 	f := watchFollowers(t, l, hosts)
 	f.logCost(t)
 
@@ -79,6 +73,44 @@ func TestFollowPatroni(t *testing.T) {
 	})
 	t.Log(primary.try("mrkmctl why db"))
 	primary.expectRows(t, f.writers)
+}
+
+// TestFollowPatroniWithoutServer: Patroni keeps the leader lock while its server recovers from a crash.
+// That is reported as an outage. The address stays, and clients write there again.
+func TestFollowPatroniWithoutServer(t *testing.T) {
+	needs.OnlySoak(t)
+	parallel(t)
+	hosts := newDataHosts(t, newLab(t))
+	followPatroni(t, hosts)
+	primary, client := hosts[0], hosts[1]
+	insert := func() string {
+		return client.try("psql -U postgres -h " + followVIP + " -Atqc 'INSERT INTO numbers VALUES (1)' -c 'SELECT pg_read_file($$/etc/hostname$$)'")
+	}
+	primary.awaitNoProblem(t)
+
+	resume := primary.stall(t, "/usr/lib/postgresql/15/bin/postgres")
+	primary.sh(t, "kill -QUIT $(head -1 /var/lib/postgresql/15/main/postmaster.pid)")
+	primary.awaitNoneChosen(t, "/health: status 503")
+	primary.sh(t, "curl -fsS http://127.0.0.1:8008/primary")
+	if wrong := contains(insert(), "Connection refused") + contains(primary.try("ip addr"), followVIP); wrong != "" {
+		t.Error("the address has to stay on the host without a server: ", wrong)
+	}
+
+	resume()
+	client.wait(t, "a client writes", func() string { return want(strings.TrimSpace(insert()), primary.Name) })
+	primary.awaitNoProblem(t)
+}
+
+// followPatroni starts Patroni with a table for writers, and then Murakumo as the page says.
+func followPatroni(t *testing.T, hosts []*dataHost) {
+	t.Helper()
+	startPatroni(t, hosts)
+	hosts[0].psql("CREATE TABLE numbers (n int)")
+	for _, h := range hosts {
+		h.sh(t, `sed -i 's/restapi: {listen: "[0-9.]*/restapi: {listen: "0.0.0.0/' /etc/patroni/config.yml; systemctl reload patroni`)
+		h.wait(t, "Patroni listens everywhere", func() string { return contains(h.try("cat /proc/net/tcp"), "00000000:1F48") })
+	}
+	initFollow(t, "Patroni", hosts)
 }
 
 // watchFollowers starts a finder and a writer for each address.

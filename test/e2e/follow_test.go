@@ -50,6 +50,22 @@ func (h *dataHost) awaitNoProblem(t *testing.T) {
 	h.wait(t, "nothing is wrong", func() string { return contains(h.try("mrkmctl status"), "OK: db works") })
 }
 
+// awaitNoneChosen waits until a host reports that the check passes nowhere, for a reason.
+func (h *dataHost) awaitNoneChosen(t *testing.T, reason string) {
+	t.Helper()
+	h.wait(t, "the outage is reported", func() string {
+		return contains(h.try("mrkmctl status"), "passes on no host") + contains(h.try("mrkmctl why db"), reason)
+	})
+}
+
+// stall makes each start of a program wait until the test calls resume.
+func (h *dataHost) stall(t *testing.T, program string) (resume func()) {
+	t.Helper()
+	h.sh(t, "mv "+program+" "+program+".real")
+	write(t, h.Path(program), fmt.Sprintf("#!/bin/sh\nwhile test -e %[1]s.real; do sleep 0.1; done\nexec %[1]s \"$@\"\n", program), 0o755)
+	return func() { h.sh(t, "mv "+program+".real "+program) }
+}
+
 func (h *dataHost) network() string { return "/proc/" + h.PID() + "/ns/net" }
 
 // namePort is where each host sends its name.

@@ -15,9 +15,9 @@ import (
 )
 
 // newDataHosts returns pg-1 to pg-3, with systemd, the packages of PostgreSQL, and Murakumo without a configuration.
-func newDataHosts(t *testing.T, l *lab) (all []*dataHost) {
+func newDataHosts(t *testing.T, l *lab, shared ...container.Folder) (all []*dataHost) {
 	for i := range 3 {
-		h := &dataHost{&systemd{container.Start(t, fmt.Sprint("pg-", i+1))}, l, fmt.Sprint("10.0.0.1", i+1)}
+		h := &dataHost{&systemd{container.Start(t, fmt.Sprint("pg-", i+1), shared...)}, l, fmt.Sprint("10.0.0.1", i+1)}
 		h.plug(t)
 		for _, program := range []string{"murakumo", "mrkmctl"} {
 			container.Copy(t, filepath.Join(binaries(t), program), h.Path("/usr/bin/"+program))

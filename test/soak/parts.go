@@ -30,7 +30,7 @@ var (
 	originalTests = words("TestFailover TestFailoverEC2 TestEC2Faults")
 	failoverTests = words("TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
-	followTests   = words("TestFollowPatroni TestFollowSentinel TestFollowGalera")
+	followTests   = words("TestFollowPatroni TestFollowPatroniWithoutServer TestFollowSentinel TestFollowGalera TestFollowGroupReplication")
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases TestTooOldRelease")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestDatabaseKey TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
@@ -170,9 +170,9 @@ var parts = []part{
 		steps: []step{{packages: guides, only: restoreTests, flags: words("-parallel 3")}},
 	},
 	{
-		name: "follow", summary: "an address that follows the primary of Patroni, beside vip-manager, and those of Sentinel and Galera",
-		downloads: [][]string{morePackages},
-		steps:     []step{{packages: e2e, only: followTests, flags: words("-parallel 2")}},
+		name: "follow", summary: "an address that follows the primary of Patroni, beside vip-manager, and those of Sentinel, Galera and Group Replication",
+		downloads: [][]string{morePackages}, servers: mysql,
+		steps: []step{{packages: e2e, only: followTests, flags: words("-parallel 2")}},
 	},
 	{
 		name: "guests", summary: "NFS on DRBD in virtual machines with watchdogs: the guide, and a client that writes through faults",
