@@ -87,6 +87,8 @@ alias:
 #    vip: 10.0.0.108/24
 #    exclusive: true
 #    units: [drbd-primary, srv.mount, nfs-server]
+    # devices that scripts mount; a host releases the service only when they are free
+#    devices: [/dev/drbd1]
     # the watchdog resets a host that has lost the lease and cannot stop them
 #    fence: watchdog
 

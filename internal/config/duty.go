@@ -34,6 +34,8 @@ type Duty struct {
 	Rules  []iproute.Rule
 	// Units are started in order on the active node, before OnActivate. They are stopped in reverse, before OnInactivate.
 	Units []string
+	// Devices have to be free before the units start, and after they have stopped.
+	Devices []string
 	// Fence reports that the watchdog resets this node if it loses the lease while the units may run.
 	Fence bool
 	// OnActivate and OnInactivate run when this node becomes active or inactive.
@@ -147,6 +149,8 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"A check that up to three standbys run against the VIP every second, such as `http_get /`. It reports outages, and never causes a failover ([more](checks.md#client-checks))."},
 	{"units", of(func(a *aliasEntry) *[]string { return &a.duty.Units }, unitList), "", AtReload,
 		"Units of systemd that run only on the active node. They start in this order, stop in reverse, and are watched ([more](units.md))."},
+	{"devices", of(func(a *aliasEntry) *[]string { return &a.duty.Devices }, deviceList).with(need{"units", "needs units, which use the devices"}), "", AtReload,
+		"Block devices that scripts among the units mount. A host releases the service only when they are free. Those of mount units need no entry ([more](disks.md))."},
 	{"fence", of(func(a *aliasEntry) *bool { return &a.duty.Fence }, choice([]string{"watchdog", "none"}, true, false)).protects().unless(func(a *aliasEntry) bool { return !a.duty.Fence }).with(need{"units", "needs units, which the fence keeps from running on two hosts"}), "none", AtStart,
 		"With `exclusive`: the watchdog **resets a host** that has lost the lease and cannot stop its units. The next host waits for that ([more](fence.md))."},
 	{"on-activate", of(func(a *aliasEntry) *Command { return &a.duty.OnActivate }, commandLine), "", AtReload,

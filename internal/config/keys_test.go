@@ -155,6 +155,7 @@ var keyCases = map[string]struct {
 	"alias.takeover-after": {"0.2", "Duties[0].TakeoverAfter = 200ms", "0.19", "0.2…300", "soon"},
 	"alias.exclusive":      {"true", "Duties[0].Exclusive = true", "", "", "maybe"},
 	"alias.units":          {"[srv.mount, nfs-server]", `Duties[0].Units[1] = "nfs-server"`, "nfs.target", "only groups other units", "{a: b}"},
+	"alias.devices":        {"[/dev/sdb, /dev/drbd0]", `Duties[0].Devices[1] = "/dev/drbd0"`, "/srv", "the path of a block device", "{a: b}"},
 	"alias.fence":          {"watchdog", "Duties[0].Fence = true", "", "", "reboot"},
 	"alias.dns":            {"Active", "Duties[0].FollowDuty = true", "", "", "master"},
 	"alias.weight":         {"1", "Aliases[0].Weight = 1", "0", "1…65535", "heavy"},
@@ -183,6 +184,8 @@ func fileWith(key, value string) string {
 			entry += ", check: tcp_check 80"
 		case "verify", "preempt", "takeover-after", "rank":
 			entry += ", on-activate: attach_if"
+		case "devices":
+			entry += ", units: nfs-server"
 		case "fence":
 			entry += ", units: nfs-server, exclusive: true"
 		case "routes", "rules":

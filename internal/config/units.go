@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"unicode"
 
 	"murakumo/internal/config/tree"
 	"murakumo/internal/lib/unitname"
 )
 
-// This file reads the keys units and fence.
+// This file reads the keys units, devices and fence.
 
 // maxUnits limits the units of one alias.
 const maxUnits = 32
@@ -21,6 +22,15 @@ var unitList = listing("names of units, one or several", "the name of a unit of 
 		l.Problem(v.Place, v.Key, "has %d units, and %d are allowed", len(*read), maxUnits)
 	}
 }).also(notBlank[string]("the name of a unit of systemd, or several"))
+
+const deviceForm = "the path of a block device, such as /dev/drbd0"
+
+var deviceList = listing("paths of block devices, one or several", deviceForm, func(_ *loader, text string) (string, error) {
+	if !strings.HasPrefix(text, "/dev/") || path.Clean(text) != text || strings.ContainsFunc(text, unicode.IsSpace) {
+		return "", fmt.Errorf("expected %s, found %s", deviceForm, tree.Quote(text))
+	}
+	return text, nil
+}, tree.Text).also(notBlank[string](deviceForm))
 
 // CheckUnit returns why a name cannot be in the key units, or nil.
 func CheckUnit(name string) error {

@@ -24,6 +24,7 @@ import (
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/host/disk"
 	"murakumo/internal/host/hook"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/host/notify"
@@ -72,6 +73,8 @@ type Env struct {
 	// Systemd operates units, and Watchdog resets this machine; nil: the real ones.
 	Systemd  duty.Systemd
 	Watchdog duty.Watchdog
+	// Disks are the block devices of this machine; nil: the real ones.
+	Disks duty.Disks
 	// Started keeps the list of started units; nil: a file in /run.
 	Started started.Store
 	// NewServer makes the server of a database; nil: the driver of its product.
@@ -228,7 +231,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,
 		Hooks: hooks, Notices: notices, Journal: c.journal, VIPs: vips, Routes: route.New(c.log), Leases: leases,
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
-		NewServer: env.NewServer, Look: look, HoldsChanged: c.excluded,
+		NewServer: env.NewServer, Look: look, HoldsChanged: c.excluded, Disks: cmp.Or[duty.Disks](env.Disks, new(disk.Devices)),
 		Systemd: cmp.Or[duty.Systemd](env.Systemd, systemd.Client{}), Watchdog: cmp.Or[duty.Watchdog](env.Watchdog, watchdog.First()),
 		Started: started.Open(cmp.Or[started.Store](env.Started, started.FileOf(filepath.Dir(c.state.Path))), c.log),
 	})

@@ -247,6 +247,7 @@ type Need struct {
 	// Released reports that no hook runs any more that needs it.
 	Released    bool
 	UnitsMayRun bool
+	Keep        bool
 	Fence       time.Duration
 }
 
@@ -254,7 +255,7 @@ type Need struct {
 func (l *Leases) Want(name string, n Need) {
 	if k := l.Get(name); k != nil {
 		w := l.wish(name, n.Wanted)
-		w.UnitsMayRun, w.Fence = n.UnitsMayRun, n.Fence
+		w.UnitsMayRun, w.Keep, w.Fence = n.UnitsMayRun, n.Keep, n.Fence
 		k.Want(w, n.Released)
 	}
 }

@@ -35,7 +35,9 @@
 //  11. Feeding. A node arms its watchdog before it starts units, and then makes sure that it still
 //     has the lease. It feeds the watchdog only with a valid lease, and disarms it only when the
 //     units are stopped; see [Tend].
-//  12. A failed stop. While units may run, a node does not write "released". It only stops to renew.
+//  12. A failed stop. While units may run, a node does not write "released". With a watchdog,
+//     it stops to renew. Without one, it keeps the lease, and takes it again after a restart unless
+//     another node has it by then. That lease only keeps others out: it allows no action.
 //  13. Listing. A node that could take the lease after the silence of rule 1, and does not want it,
 //     adds the candidates that the value lacks. That silence proves that no lease is valid, so no holder
 //     overlooks them in rule 3. Otherwise an unhealthy node could keep all new nodes waiting for ever.

@@ -30,6 +30,46 @@ func TestFenceModel(t *testing.T) {
 	}
 }
 
+// TestKeepModel: a holder without a watchdog whose units do not stop keeps all others out, for as long as it lives.
+func TestKeepModel(t *testing.T) {
+	playRuns(t, func(seed uint64, logLine func(string, ...any)) runResult {
+		m := newModel(seed, logLine)
+		m.playTrouble(troubleTime / 4)
+		m.play(4 * modelLength)
+		m.awaitActive()
+		holder := m.active()
+		if m.violation != "" {
+			return runResult{violation: m.violation}
+		}
+		expect := func(what string, holds bool) {
+			if m.violation == "" && !holds {
+				m.violation = what
+			}
+		}
+		keeps := func(during string) {
+			m.play(4 * modelLength)
+			expect("the lease is not kept during "+during, m.active() == holder && holder.state.Releasing)
+		}
+		holder.stuck, holder.standAside = true, m.now+time.Hour
+		keeps("a move")
+		m.arbiterWorks = false
+		keeps("an outage of the arbiter")
+		m.arbiterWorks = true
+		m.stop(holder, m.chance(2), false, m.upTo(modelLength/4))
+		keeps("a restart")
+
+		holder.standAside = 0
+		m.play(2 * modelLength)
+		expect("the holder cannot become active again", m.active() == holder && !holder.state.Releasing)
+		holder.standAside = m.now + time.Hour
+		keeps("the next move")
+		holder.stuck = false
+		m.play(modelLength * 2 / 3)
+		expect("no other host is active after the stop", m.active() != nil && m.active() != holder)
+		return runResult{violation: m.violation}
+	})
+}
+
 // fence is what a host has for its units. A reboot leaves only the timeout.
 type fence struct {
 	timeout time.Duration // of its watchdog; 0: it has none

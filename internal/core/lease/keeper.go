@@ -178,7 +178,9 @@ func (k *Keeper) tick(d *Driver) {
 	d.mu.Lock()
 	wish, turns := d.wish, d.turns
 	d.mu.Unlock()
-	wish.Active = wish.Active && !d.isEnding()
+	if d.isEnding() {
+		wish.Active, wish.Keep = false, false
+	}
 	d.due = k.beat(Interval)
 	k.step(d, Tick{wish})
 	d.mu.Lock()

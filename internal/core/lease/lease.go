@@ -118,13 +118,15 @@ type Wish struct {
 	Fence time.Duration
 	// UnitsMayRun reports that this node has no proof that its units are stopped.
 	UnitsMayRun bool
+	// Keep reports that it has started them, and that no watchdog would end them. See rule 12.
+	Keep bool
 	// Above is the highest transition number that is known of the alias. The token of a new
 	// lease is above it.
 	Above uint64
 }
 
 func (w Wish) differs(from Wish) bool {
-	return w.Active != from.Active || w.Partial != from.Partial || w.UnitsMayRun != from.UnitsMayRun ||
+	return w.Active != from.Active || w.Partial != from.Partial || w.UnitsMayRun != from.UnitsMayRun || w.Keep != from.Keep ||
 		w.storedLength() != from.storedLength() || !slices.Equal(w.Candidates, from.Candidates)
 }
 
@@ -372,7 +374,7 @@ func Step(s State, now Instant, ev Event) (State, []Effect) {
 	case Promised:
 		t.promised(ev)
 	case Released:
-		if t.Releasing {
+		if t.Releasing && !t.keeps() {
 			t.Releasing, t.Holding = false, false
 			t.writeReleased()
 		}
@@ -394,6 +396,9 @@ func (t *step) do(e Effect) { t.effects = append(t.effects, e) }
 
 // wanted reports whether this node should hold the lease.
 func (t *step) wanted() bool { return t.Wish.Active && slices.Contains(t.Wish.Candidates, t.ID) }
+
+// keeps reports whether this node holds on to a lease that it does not want; see rule 12.
+func (t *step) keeps() bool { return t.Wish.Keep && !t.wanted() && t.holder() == t.ID }
 
 // candidates returns those that the arbiter is to list.
 func (t *step) candidates() []ID {
@@ -421,7 +426,7 @@ func (t *step) tick() {
 		}
 		t.take()
 		t.listOthers()
-		if t.wanted() || !t.Known {
+		if t.wanted() || t.keeps() || !t.Known {
 			t.do(Read{})
 		} else if t.now.shortest(t.WaitingSince) >= lookEvery {
 			// No holder asks. The wait for its lease begins when its last Swap is seen. A free value
@@ -492,7 +497,7 @@ func (t *step) see(v Value, version Version) {
 
 // take sends a Swap if rule 1 allows it.
 func (t *step) take() {
-	if !t.Known || t.Holding || !t.wanted() || t.tried != (Instant{}) && t.now.longest(t.tried) < Interval {
+	if !t.Known || t.Holding || !t.wanted() && !t.keeps() || t.tried != (Instant{}) && t.now.longest(t.tried) < Interval {
 		return
 	}
 	vacant := t.Value.Released || t.Value.Holder == t.ID

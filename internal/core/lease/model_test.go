@@ -107,7 +107,9 @@ type host struct {
 	partial                bool          // since its start it has not learnt of all
 	saved                  *Handover
 	state                  State
-	fence                  // only in TestFenceModel
+	stuck                  bool // its units do not stop, and it has no watchdog
+	hasReleased            bool // all else is released
+	fence                       // only in TestFenceModel
 }
 
 type scheduled struct {
@@ -289,7 +291,7 @@ func (m *model) carryOut(h *host, effect Effect) {
 		m.startUnits(h)
 	case Release:
 		m.logf("host %d starts to release", h.id)
-		if h.timeout > 0 {
+		if h.hasReleased = false; h.timeout > 0 {
 			m.stopUnits(h)
 			return
 		}
@@ -300,7 +302,7 @@ func (m *model) carryOut(h *host, effect Effect) {
 		m.after(lasts, func() {
 			m.in(h, run, func() {
 				if h.state.Releasing {
-					h.addressUntil = m.now
+					h.addressUntil, h.hasReleased = m.now, true
 					m.step(h, Released{})
 				}
 			})
@@ -323,6 +325,9 @@ func (m *model) tick(h *host) {
 		h.addressUntil = max(h.addressUntil, m.now+life+m.upTo(360*time.Millisecond))
 	}
 	m.wish(h)
+	if h.hasReleased {
+		m.step(h, Released{})
+	}
 	if m.chance(20) {
 		m.step(h, Write{fmt.Appendf(nil, "%d of %d", m.IntN(1000), h.id)})
 	}
@@ -331,6 +336,7 @@ func (m *model) tick(h *host) {
 
 func (m *model) wish(h *host) {
 	w := Wish{Active: m.now >= h.standAside && !h.stopping, Candidates: h.candidates, Partial: h.partial, Length: modelLength}
+	w.UnitsMayRun, w.Keep = h.stuck, h.stuck
 	if h.timeout > 0 {
 		w.Fence, w.UnitsMayRun = FenceOf(h.timeout), h.mayRun
 	}
@@ -484,6 +490,7 @@ func (m *model) disturb() {
 			m.after(h.pausedUntil-m.now, m.check)
 		}},
 		{"the second host is unhealthy for a while", func() { o.standAside = m.now + m.upTo(10*modelLength) }},
+		{"its units do not stop, or stop again", func() { h.stuck = !h.stuck && !m.fenced }},
 		{"crash", func() { m.stop(h, false, m.chance(3), m.upTo(modelLength)) }},
 		{"planned restart", func() { m.stop(h, true, m.chance(5), m.upTo(time.Second)) }},
 		{"long planned restart", func() { m.stop(h, true, m.chance(5), m.upTo(3*modelLength)) }},
@@ -547,7 +554,7 @@ func (m *model) playTrouble(lasts time.Duration) {
 	m.heal()
 	for _, h := range m.hosts {
 		m.setCandidate(h.id, true)
-		h.standAside = 0
+		h.standAside, h.stuck = 0, false
 		if !h.up {
 			m.start(h)
 		}

@@ -62,7 +62,7 @@ var (
 	UnitStopFails = Define[Unit](Row{
 		Code: "unit-stop-fails", Kind: KindService, Severity: Warning, Journaled: true, Explains: []Code{UnitOnStandby.Code}, Lingers: 30 * time.Second,
 		Title: "the unit {unit} of {alias} did not stop on {host}", Reason: "{detail}",
-		Remedy: "It may still run there, and the stop is tried again. If you have stopped it by hand, run there: systemctl reset-failed {name}",
+		Remedy: "It may still run there, and the stop is tried again. If a device is in use, end its other mounts, and the containers and programs that use it. If you have stopped the unit by hand, run there: systemctl reset-failed {name}",
 	})
 )
 

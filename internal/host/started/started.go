@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 )
@@ -20,6 +21,21 @@ type Units struct {
 	Names []string `json:"units"`
 	// Fenced reports that the watchdog may be armed for them.
 	Fenced bool `json:"fenced,omitempty"`
+	// Disks has an entry for each unit that has run.
+	Disks map[string]Disks `json:"disks,omitempty"`
+	// Listed has the devices that the file names for all of them.
+	Listed []string `json:"devices,omitempty"`
+}
+
+// Disks has the paths of the block devices of a unit.
+type Disks struct {
+	// Devices have to be free after its stop.
+	Devices []string `json:"devices,omitempty"`
+	// Appeared were mounted during its start, perhaps by something else.
+	Appeared []string `json:"appeared,omitempty"`
+	// Starting reports that Appeared lacks the latest start. Before were mounted when that began.
+	Starting bool     `json:"starting,omitempty"`
+	Before   []string `json:"before,omitempty"`
 }
 
 // With returns the started units and these. A new one comes after the one that it follows in names.
@@ -95,6 +111,22 @@ func (l *List) SetFenced(alias string, fenced bool) error {
 	return l.change(alias, func(u *Units) { u.Fenced = fenced })
 }
 
+// EditDisks changes the devices of a started unit. edit has to replace a list, and not change it.
+func (l *List) EditDisks(alias, unit string, edit func(*Disks)) {
+	_ = l.change(alias, func(u *Units) { // the next daemon would find those of mounts again
+		disks := u.Disks[unit]
+		edit(&disks)
+		all := map[string]Disks{}
+		maps.Copy(all, u.Disks)
+		all[unit], u.Disks = disks, all
+	})
+}
+
+// SetListed notes the devices that the file names for the started units of an alias.
+func (l *List) SetListed(alias string, devices []string) {
+	_ = l.change(alias, func(u *Units) { u.Listed = devices }) // the next daemon would take those of its file
+}
+
 // Remove notes that all units of an alias are stopped.
 func (l *List) Remove(alias string) {
 	_ = l.change(alias, func(u *Units) { u.Names = nil }) // the next daemon would stop them again
@@ -111,7 +143,7 @@ func (l *List) change(alias string, edit func(*Units)) error {
 		now = Units{}
 		delete(l.all, alias)
 	}
-	if len(now.Names) == len(was.Names) && now.Fenced == was.Fenced && l.failure == nil {
+	if reflect.DeepEqual(now, was) && l.failure == nil {
 		return nil
 	}
 	data, err := json.Marshal(l.all)

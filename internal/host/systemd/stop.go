@@ -21,6 +21,16 @@ func (Client) Stop(ctx context.Context, name string) error {
 	return stopWithDependents(ctx, name, map[string]bool{OwnUnit(): true})
 }
 
+// StopCommandError is the error of Stop if a unit has no process left, but the commands of its stop have failed.
+type StopCommandError struct{ Unit, Reason string }
+
+func (e StopCommandError) Error() string { return e.Reason }
+
+// ResetFailed makes systemd forget that the commands of a unit have failed. The next Stop shows whether that has worked.
+func (Client) ResetFailed(ctx context.Context, unit string) {
+	_, _ = Systemctl(ctx, "reset-failed", "--", unit)
+}
+
 // stopWithDependents stops a unit, and those that need it and are not in seen, each in its order.
 // The stop of its parts (PartOf=) has to be proved, too: Debian's postgresql.service is nothing else.
 func stopWithDependents(ctx context.Context, name string, seen map[string]bool) error {
@@ -80,6 +90,8 @@ func stop(ctx context.Context, unit string) error {
 	switch {
 	case s.isAtRest() && s.state() == Stopped:
 		return nil
+	case s.isAtRest() && s.leftover == "":
+		return StopCommandError{unit, withLastLine(ctx, s.reason(), unit, begun)}
 	case s.isAtRest():
 		return errors.New(withLastLine(ctx, s.reason(), unit, begun))
 	case s.is(".mount"):

@@ -57,6 +57,7 @@ type Options struct {
 	Config  func() *config.Config
 	Program Program // runs verify and the program of a cloud; nil: real processes
 	Systemd Systemd
+	Disks   Disks
 	Started *started.List
 	// Watchdog is used only for an alias with a fence.
 	Watchdog Watchdog

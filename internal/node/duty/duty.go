@@ -144,7 +144,9 @@ func (x *Duty) warn(message string, err error) {
 }
 
 func (x *Duty) Lease(wanted, released bool) {
-	x.Leases.Want(x.name, exclusive.Need{Wanted: wanted, Released: released, UnitsMayRun: x.units.unproven(), Fence: x.ownFence()})
+	x.Leases.Want(x.name, exclusive.Need{
+		Wanted: wanted, Released: released, UnitsMayRun: x.units.unproven(), Keep: x.keepsLease(), Fence: x.ownFence(),
+	})
 }
 
 // ownFence returns how much longer than the lease other hosts have to wait for this one.

@@ -88,6 +88,7 @@ func (x *Duty) problems() []problem.Problem {
 	all = append(all, x.choiceProblems()...)
 	all = append(all, x.rankProblems()...)
 	all = append(all, x.units.problems()...)
+	all = append(all, x.diskProblems()...)
 	if awaits := x.takeover.awaited(); awaits.Is(cause.WaitWatchdog) {
 		wait := lease.FencedWait(x.Leases.Length, x.Leases.Fence(x.name, 0))
 		all = append(all, problem.AwaitsWatchdog.With(problem.Fenced{Alias: x.name, Peer: awaits.Node, Wait: wait}))

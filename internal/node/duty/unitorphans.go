@@ -48,8 +48,9 @@ func (o *orphans) Run(ctx context.Context) error {
 	}
 	names := o.Started.Of(o.alias).Names
 	o.Log.Warn("stopping units that the file no longer has", "alias", o.alias, "units", names)
+	disks := unitDisks{o.shared, o.alias, o.Started.Of(o.alias).Listed}
 	for _, name := range slices.Backward(names) {
-		for err := o.Systemd.Stop(ctx, name); err != nil; err = o.Systemd.Stop(ctx, name) {
+		for err := disks.stop(ctx, name); err != nil; err = disks.stop(ctx, name) {
 			if ctx.Err() == nil && o.stuck.Swap(&problem.Unit{Alias: o.alias, Unit: name, Name: shell.Word(name), Detail: err.Error()}) == nil {
 				o.Log.Error("a unit did not stop", "alias", o.alias, "unit", name, "error", err, "problem", problem.UnitStopFails.Code)
 			}

@@ -25,6 +25,10 @@ type Systemd interface {
 	Show(ctx context.Context, names ...string) ([]systemd.Unit, error)
 	Start(ctx context.Context, name string) error
 	Stop(ctx context.Context, name string) error
+	ResetFailed(ctx context.Context, name string)
+	SourceOf(ctx context.Context, name string) (string, error)
+	PulledIn(ctx context.Context, name string) ([]systemd.Mount, error)
+	Mounted(ctx context.Context) ([]systemd.Mount, error)
 	OrderStop(ctx context.Context, name string) error
 	Awaited(ctx context.Context, name string) string
 	LastLineWithClues(ctx context.Context, unit systemd.Unit) string
@@ -200,7 +204,7 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 				return unitError{err: err}
 			}
 		}
-		if err := u.change(ctx, problem.UnitStarting, u.Systemd.Start, names[i]); err != nil {
+		if err := u.change(ctx, problem.UnitStarting, u.disks().start, names[i]); err != nil {
 			u.mu.Lock()
 			defer u.mu.Unlock()
 			u.unstarted = unstarted{name: names[i]}
@@ -243,8 +247,11 @@ func (u *units) noteVIPs(err error) {
 // stop stops all units, the last one first, also those that the file has lost since their start.
 // After a failure, the earlier ones stay: the later one may still need them.
 func (u *units) stop(ctx context.Context, order int, names []string) error {
+	if u.Started.Has(u.name) {
+		u.Started.Add(u.name, names) // one that a reload has added may run
+	}
 	for _, name := range slices.Backward(u.Started.Of(u.name).With(names)) {
-		if err := u.change(ctx, problem.UnitStopping, u.Systemd.Stop, name); err != nil {
+		if err := u.change(ctx, problem.UnitStopping, u.disks().stop, name); err != nil {
 			u.mu.Lock()
 			defer u.mu.Unlock()
 			u.stuck = new(u.about(name, errors.Unwrap(err).Error(), time.Time{}))

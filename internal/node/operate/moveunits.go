@@ -25,6 +25,9 @@ func (c *Commands) awaitMove(ctx context.Context, alias, user string, from, to c
 		if !isOpen || ctx.Err() != nil || !time.Now().Before(end) {
 			return step
 		}
+		if kept := c.keptLease(ctx, alias, from); kept != nil {
+			return kept[0]
+		}
 		busy, _ := c.problemText(ctx, alias, from, problem.UnitStopping.Code)
 		if busy == "" {
 			busy, _ = c.problemText(ctx, alias, to, problem.UnitStarting.Code)
@@ -66,7 +69,16 @@ func (c *Commands) watchStop(ctx context.Context, alias string, host catalog.Own
 // unstopped returns a failed step if a unit did not stop on this host, which has released an alias.
 func (c *Commands) unstopped(ctx context.Context, alias string) []control.Step {
 	text, _ := c.problemText(ctx, alias, c.View().Self(), problem.UnitStopFails.Code)
-	return notStopped(alias, text)
+	return append(notStopped(alias, text), c.keptLease(ctx, alias, c.View().Self())...)
+}
+
+// keptLease returns a failed step if a host keeps the lease of an alias, because a unit did not stop.
+func (c *Commands) keptLease(ctx context.Context, alias string, host catalog.Owner) []control.Step {
+	text, _ := c.problemText(ctx, alias, host, problem.LeaseKept.Code)
+	if text == "" {
+		return nil
+	}
+	return []control.Step{{Alias: alias, Text: "NOT MOVED, because " + text + ". " + problem.LeaseKept.Remedy, Failed: true}}
 }
 
 func notStopped(alias, why string) []control.Step {

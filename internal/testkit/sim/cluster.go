@@ -328,6 +328,7 @@ func (h *Host) boot() *process {
 		NewServer: h.serverFactory(p),
 		Systemd:   fakeSystemd{h, p},
 		Watchdog:  &fakeWatchdog{host: h, process: p},
+		Disks:     fakeDisks{fakeSystemd{h, p}},
 		Started:   fakeStore{h, p},
 		Received:  func() (uint64, error) { return h.c.Net.Received(h.Addr), nil },
 		LinkUp: func() bool {

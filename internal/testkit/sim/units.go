@@ -39,6 +39,9 @@ type Unit struct {
 	systemd.Unit
 	StartTakes, StopTakes time.Duration
 	StartFails, StopFails string // the reason; "": it succeeds
+	// Source is the device that it mounts. PullsIn has the units that start with it.
+	Source  string
+	PullsIn []string
 	// WaitsFor is what its start waits for while it is Queued.
 	WaitsFor string
 	// LastLine is what the journal has of each failed run, and JournalTakes how long it needs for that.
@@ -71,6 +74,7 @@ func (w Watchdog) IsArmed() bool { return w.timer != nil }
 // machine is what a host has of these. Host.mu guards it.
 type machine struct {
 	units    map[string]*Unit
+	disks    map[string]Disk
 	watchdog Watchdog
 	started  []byte // the list of started units
 }
@@ -226,6 +230,11 @@ func wait(ctx context.Context, d time.Duration) error {
 }
 
 func (s fakeSystemd) Start(ctx context.Context, name string) error {
+	for _, other := range s.host.unitNow(name).PullsIn {
+		if err := s.Start(ctx, other); err != nil {
+			return err
+		}
+	}
 	return s.job(ctx, name, "starts", systemd.Running, func(u Unit) (time.Duration, string) { return u.StartTakes, u.StartFails })
 }
 
@@ -377,7 +386,7 @@ func (h *Host) closeWatchdog() {
 func (h *Host) powerOff() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.machine.started = nil
+	h.machine.started, h.machine.disks = nil, nil
 	for _, u := range h.machine.units {
 		u.State = systemd.Stopped
 	}

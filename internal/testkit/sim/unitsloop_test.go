@@ -312,7 +312,7 @@ func TestSlowStopDuringRestart(t *testing.T) {
 
 // TestStopIsNoStart: a host that has failed, and tries again to stop its units, does not take over.
 func TestStopIsNoStart(t *testing.T) {
-	oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive(); c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+	oneActiveWith(t, func(c *sim.Cluster) { c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		failed := c.Hosts[0]
 		failed.EditUnit("mount", func(u *sim.Unit) { u.StopTakes, u.StopFails = 2*time.Second, "it is busy" })
 		crashLoop(t, failed, 200*time.Millisecond, 3)

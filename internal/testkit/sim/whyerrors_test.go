@@ -36,8 +36,8 @@ func TestErrorOfClientCheckChanges(t *testing.T) {
 
 // TestTakeoverFailsAfterFailedStop: the notice of the stop does not keep back why the same host then fails to start.
 func TestTakeoverFailsAfterFailedStop(t *testing.T) {
-	withoutFence := func(c *sim.Cluster) { c.Exclusive(); c.WithUnits(false) } // so others start beside a unit that did not stop
-	oneActiveWith(t, withoutFence, func(t *testing.T, c *sim.Cluster) *sim.Host {
+	withoutLease := func(c *sim.Cluster) { c.WithUnits(false) } // so others start beside a unit that did not stop
+	oneActiveWith(t, withoutLease, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		first := c.Hosts[0]
 		for _, h := range c.Hosts {
 			h.EditUnit("server", func(u *sim.Unit) { u.StartFails = "the disk is in use" })

@@ -57,6 +57,7 @@ for folder in proc/sys/net proc/sys; do mount --rbind $folder $folder; done
 mount -o remount,bind,ro proc/sys # all but the network's settings are those of the machine
 mount -t sysfs -o ro sysfs sys
 if test -d sys/class/watchdog; then mount -t tmpfs -o ro tmpfs sys/class/watchdog; fi # no test may find the watchdog of the machine
+if test -e proc/sysrq-trigger; then mount --bind /dev/null proc/sysrq-trigger; fi # nor reset it
 mount -t cgroup2 cgroup2 sys/fs/cgroup
 mount -t tmpfs -o mode=755 tmpfs dev
 mkdir dev/pts dev/shm

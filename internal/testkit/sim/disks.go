@@ -1,0 +1,108 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"hash/crc32"
+	"slices"
+
+	"murakumo/internal/host/disk"
+	"murakumo/internal/host/systemd"
+)
+
+// This file has the mounts of the fake systemd, and fake block devices.
+
+// Disk is a fake device. Each path is one. A test can change it with [Host.EditDisk].
+type Disk struct {
+	// Lingers makes it busy without a unit, as after a lazy unmount. With Hangs, it does not answer.
+	Lingers, Hangs bool
+	// Absent makes it no device.
+	Absent bool
+}
+
+// EditDisk changes a device of the host.
+func (h *Host) EditDisk(path string, edit func(*Disk)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.machine.disks == nil {
+		h.machine.disks = map[string]Disk{}
+	}
+	d := h.machine.disks[path]
+	edit(&d)
+	h.machine.disks[path] = d
+}
+
+func (h *Host) unitNow(name string) (now Unit) {
+	h.EditUnit(name, func(u *Unit) { now = *u })
+	return now
+}
+
+func (u Unit) mount() systemd.Mount {
+	return systemd.Mount{Unit: u.Name, Source: u.Source, Where: "/" + u.Name, OnEachHost: u.Enabled}
+}
+
+func (s fakeSystemd) SourceOf(_ context.Context, name string) (string, error) {
+	if u := s.host.unitNow(name); u.State == systemd.Stopped {
+		return u.Source, nil
+	}
+	return "", nil
+}
+
+func (s fakeSystemd) PulledIn(_ context.Context, name string) (mounts []systemd.Mount, _ error) {
+	for _, other := range s.host.unitNow(name).PullsIn {
+		if u := s.host.unitNow(other); u.State == systemd.Stopped {
+			mounts = append(mounts, u.mount())
+		}
+	}
+	return mounts, nil
+}
+
+func (s fakeSystemd) Mounted(context.Context) (mounts []systemd.Mount, _ error) {
+	s.host.mu.Lock()
+	defer s.host.mu.Unlock()
+	for _, u := range s.host.machine.units {
+		if u.Source != "" && u.State != systemd.Stopped {
+			mounts = append(mounts, u.mount())
+		}
+	}
+	return mounts, nil
+}
+
+// ResetFailed does nothing: the commands of fake units do not fail.
+func (fakeSystemd) ResetFailed(context.Context, string) {}
+
+type fakeDisks struct{ fakeSystemd }
+
+func (f fakeDisks) Number(path string) (number uint64) {
+	f.host.EditDisk(path, func(d *Disk) {
+		if !d.Absent {
+			number = uint64(crc32.ChecksumIEEE([]byte(path)))
+		}
+	})
+	return number
+}
+
+func (f fakeDisks) Mounted() (paths []string, _ error) {
+	mounts, err := f.fakeSystemd.Mounted(context.Background())
+	for _, m := range mounts {
+		paths = append(paths, m.Source)
+	}
+	return paths, err
+}
+
+func (f fakeDisks) ProveFree(ctx context.Context, path string) error {
+	if f.process.died.Load() != nil {
+		return nil // as in Stop
+	}
+	var now Disk
+	f.host.EditDisk(path, func(d *Disk) { now = *d })
+	mounted, _ := f.Mounted()
+	switch {
+	case now.Hangs:
+		<-ctx.Done()
+		return errors.New("it does not answer")
+	case now.Lingers || slices.Contains(mounted, path):
+		return disk.ErrBusy
+	}
+	return nil
+}

@@ -1,0 +1,174 @@
+package sim_test
+
+import (
+	"testing"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/host/systemd"
+	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/sim"
+)
+
+// This file has the stories in which a host has to prove that a device is free.
+
+const device = "/dev/shared"
+
+var moveToSecond = control.Order{Action: control.Move, Alias: sim.Service, To: "server-02"}
+
+// withDisk tells a story in which the first host has just become active with a mount of a device.
+func withDisk(t *testing.T, fence bool, prepare func(*sim.Host), f func(t *testing.T, c *sim.Cluster) (end *sim.Host)) {
+	t.Helper()
+	oneActiveWith(t, func(c *sim.Cluster) {
+		c.Exclusive()
+		c.WithUnits(fence)
+		for _, h := range c.Hosts {
+			prepare(h)
+		}
+	}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.UnitStory()
+		end := f(t, c)
+		c.Within(2*time.Minute, "the units run on one host", func() string { return runsOn(c, end) })
+		return end
+	})
+}
+
+func mounts(h *sim.Host, unit string) { h.EditUnit(unit, func(u *sim.Unit) { u.Source = device }) }
+
+func listedMount(h *sim.Host) { mounts(h, "mount") }
+
+func pulledInMount(h *sim.Host) {
+	mounts(h, "srv.mount")
+	h.EditUnit("server", func(u *sim.Unit) { u.PullsIn = []string{"srv.mount"} })
+}
+
+func listedDevice(h *sim.Host) {
+	h.Edit(func(cfg *config.Config) { cfg.Duties[0].Devices = []string{device} })
+}
+
+func lingers(h *sim.Host, does bool) { h.EditDisk(device, func(d *sim.Disk) { d.Lingers = does }) }
+
+// TestBusyDeviceResets: the proof comes before the earlier units stop, and the next daemon knows the device, too.
+func TestBusyDeviceResets(t *testing.T) {
+	for name, story := range map[string]struct {
+		prepare func(*sim.Host)
+		stops   string
+	}{
+		"a listed mount":    {listedMount, "1 stops server, 1 stops mount"},
+		"a pulled-in mount": {pulledInMount, "1 stops server, 1 stops srv.mount"},
+		"a listed device":   {listedDevice, stops(1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDisk(t, true, story.prepare, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				rereads["restart"](t, c.Hosts[0])
+				time.Sleep(5 * time.Second)
+				lingers(c.Hosts[0], true)
+				start := time.Now()
+				c.Hosts[0].Break()
+				time.Sleep(12 * time.Second)
+				wantStory(t, c, story.stops)
+				wantInWhy(t, c.Hosts[1], "/dev/shared is not proved to be free: it is in use", "about to reset server-01")
+				wantTakeover(t, c, start, fenceWait, fenceWait+15*time.Second)
+				wantResets(t, c, 1, 0, 0)
+				return c.Hosts[1]
+			})
+		})
+	}
+}
+
+// TestSilentDeviceResets: not knowing is no proof.
+func TestSilentDeviceResets(t *testing.T) {
+	withDisk(t, true, listedMount, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].EditDisk(device, func(d *sim.Disk) { d.Hangs = true })
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT STOPPED", "it does not answer")
+		wantResets(t, c, 1, 0, 0)
+		return c.Hosts[1]
+	})
+}
+
+// TestSoundHostIsNotReset has devices that are busy after a clean stop.
+func TestSoundHostIsNotReset(t *testing.T) {
+	for name, prepare := range map[string]func(*sim.Host){
+		"a pulled-in mount": pulledInMount,
+		"two listed mounts": func(h *sim.Host) { listedMount(h); mounts(h, "disk") },
+		"the device of the root": func(h *sim.Host) {
+			listedMount(h)
+			h.EditUnit("-.mount", func(u *sim.Unit) { u.Source, u.State, u.Enabled = device, systemd.Running, true })
+		},
+		"a mount of the boot that is late": func(h *sim.Host) {
+			pulledInMount(h)
+			h.EditUnit("srv.mount", func(u *sim.Unit) { u.Enabled, u.StopFails = true, "target is busy" })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDisk(t, true, prepare, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				wantWords(t, order(t, c.Hosts[2], moveToSecond), "server-02 is active", "!NOT")
+				time.Sleep(time.Minute)
+				wantResets(t, c, 0, 0, 0)
+				return c.Hosts[1]
+			})
+		})
+	}
+}
+
+// TestDeviceIsBusyForAMoment: the kernel releases a file system after its unmount.
+func TestDeviceIsBusyForAMoment(t *testing.T) {
+	withDisk(t, true, listedMount, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		lingers(c.Hosts[0], true)
+		time.AfterFunc(2*time.Second, func() { lingers(c.Hosts[0], false) })
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "server-02 is active", "!NOT")
+		wantStory(t, c, stops(1), starts(2))
+		return c.Hosts[1]
+	})
+}
+
+// TestBusyDeviceIsNotMounted: the next host proves, too. It has mounted nothing, so it is not reset.
+func TestBusyDeviceIsNotMounted(t *testing.T) {
+	for _, prepare := range []func(*sim.Host){listedMount, pulledInMount, listedDevice} {
+		withDisk(t, true, prepare, func(t *testing.T, c *sim.Cluster) *sim.Host {
+			lingers(c.Hosts[1], true)
+			wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT MOVED")
+			time.Sleep(time.Minute)
+			wantInWhy(t, c.Hosts[0], "it was not started, because /dev/shared is not proved to be free")
+			wantWords(t, c.UnitStory(), "!2 starts server", "!2 starts srv.mount")
+			wantResets(t, c, 0, 0, 0)
+			return c.Hosts[0]
+		})
+	}
+}
+
+// TestLeaseIsKept: without a fence, no other host starts until the device is free.
+func TestLeaseIsKept(t *testing.T) {
+	withDisk(t, false, listedMount, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[0]
+		lingers(h, true)
+		wantWords(t, order(t, h, control.Order{Action: "drain"}), "NOT STOPPED", "server-01 keeps the lease", "reboot that host")
+		rereads["restart"](t, h)
+		time.Sleep(time.Minute)
+		wantStory(t, c, "1 stops server, 1 stops mount")
+		wantInWhy(t, c.Hosts[2], "server-01 keeps the lease", "/dev/shared is not proved to be free")
+		lingers(h, false)
+		return c.Hosts[1]
+	})
+}
+
+// TestKeptLeaseServesAgain: after a move that has failed so, the old host is the only one that can serve.
+func TestKeptLeaseServesAgain(t *testing.T) {
+	withDisk(t, false, listedMount, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		lingers(c.Hosts[0], true)
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT MOVED, because server-01 keeps the lease", "NOT STOPPED")
+		time.Sleep(time.Minute)
+		wantStory(t, c, "1 stops server, 1 stops mount, 1 starts mount, 1 starts server at the VIP")
+		return c.Hosts[0]
+	})
+}
+
+// TestListedDeviceIsAbsent: a typo would prove everything.
+func TestListedDeviceIsAbsent(t *testing.T) {
+	withDisk(t, true, listedDevice, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].EditDisk(device, func(d *sim.Disk) { d.Absent = true })
+		time.Sleep(5 * time.Second)
+		wantInWhy(t, c.Hosts[1], "/dev/shared of mysql-server is no block device on server-01")
+		return c.Hosts[0]
+	})
+}
