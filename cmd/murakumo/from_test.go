@@ -65,7 +65,7 @@ func TestReadKeepalived(t *testing.T) {
 		}
 	}
 	tr, err := translated(filepath.Join(dir, "keepalived.conf"))
-	if err != nil || !strings.Contains(tr.Text, "vip: 10.0.0.100/24\n") {
+	if err != nil || !strings.Contains(tr.Text, "vip: 10.0.0.100/24 exact\n") {
 		t.Fatalf("got %v\n%s", err, tr.Text)
 	}
 	own := netip.MustParseAddr("10.0.0.3") // some people list all hosts

@@ -98,10 +98,14 @@ func TestLabels(t *testing.T) {
 		t.Errorf("got %#v, %v", v, err)
 	}
 	for text, want := range map[string]string{
-		text + "a":            "has 16 bytes, and Linux allows 15",
-		"fd00::100/64 eth0:1": "only for IPv4 addresses: write eth0",
-		"10.0.0.100/24 eth0:": "such as eth0:1",
-		"10.0.0.100/24 :1":    "such as eth0:1",
+		text + "a":                         "has 16 bytes, and Linux allows 15",
+		"fd00::100/64 exact noprefixroute": "noprefixroute is only for IPv4",
+		"10.0.0.100/24 eth0 exact brd":     "expected a broadcast address after brd",
+		"10.0.0.100/24 brd fd00::1":        "expected a broadcast address after brd",
+		"10.0.0.100/24 exact eth0":         "expected exact, brd or noprefixroute",
+		"fd00::100/64 eth0:1":              "only for IPv4 addresses: write eth0",
+		"10.0.0.100/24 eth0:":              "such as eth0:1",
+		"10.0.0.100/24 :1":                 "such as eth0:1",
 	} {
 		if _, err := parseVIP(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", text, err, want)

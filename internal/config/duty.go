@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config/address"
-	"murakumo/internal/config/hosts"
 	"murakumo/internal/config/iproute"
 	"murakumo/internal/config/tree"
 	"murakumo/internal/core/cloud"
@@ -71,27 +69,6 @@ type Duty struct {
 	Database *Database
 }
 
-// VIP is an address that the active node holds.
-type VIP struct {
-	Prefix    netip.Prefix // the address with the length of its subnet
-	Interface string       // "": the one that has an address in the same subnet
-	Label     string       // such as eth0:1, which begins with Interface; "": none
-	// InCloud reports that a cloud delivers the address. Outside of all subnets it goes on lo.
-	InCloud bool
-}
-
-// String returns the VIP in the form of the file.
-func (v VIP) String() string {
-	return strings.TrimSpace(v.Prefix.String() + " " + cmp.Or(v.Label, v.Interface))
-}
-
-// PlacementHint returns how to write a virtual IP that is in no subnet of the host. On lo, it needs the
-// full length: the kernel would treat the whole subnet as local.
-func (v VIP) PlacementHint() string {
-	addr := v.Prefix.Addr()
-	return fmt.Sprintf("correct the virtual IP, or write the interface after it, such as %v eth0, or %v/%d lo in a routed network", v.Prefix, addr, addr.BitLen())
-}
-
 // confirmAfter is the time from the first failure of an alias's check to the second one, unless the file has another.
 const confirmAfter = 200 * time.Millisecond
 
@@ -119,7 +96,7 @@ func ofDuty[V any](field func(*Duty) *V, f form[V]) form[aliasEntry] {
 // those of the record.
 var dutyKeys = slices.Concat([]key[aliasEntry]{
 	{"vip", of(func(a *aliasEntry) *[]VIP { return &a.duty.VIPs }, vipList), "", AtReload,
-		"Virtual IPs that the active node holds, and that DNS answers: `10.0.0.100/24`. The subnet selects the interface, or name it: `10.0.0.100/24 eth1`, or with a label for IPv4 `eth1:web`."},
+		"Virtual IPs that the active node holds, and that DNS answers: `10.0.0.100/24`. The subnet selects the interface, or name it: `10.0.0.100/24 eth1`, or with a label for IPv4 `eth1:web`. With `exact` after that, the kernel gets the same length ([more](failover.md#the-address-in-the-kernel))."},
 	{"cloud", of(func(a *aliasEntry) *Cloud { return &a.duty.Cloud }, cloudForm).with(need{"vip", "needs vip, the address that the cloud moves"}), "", AtReload,
 		"The cloud that has to deliver the VIP to the active node, or the full path of a program that knows another one ([more](cloud.md))."},
 	{"ignore-neighbours", of(func(a *aliasEntry) *bool { return &a.duty.IgnoreNeighbours }, boolean).unless(func(a *aliasEntry) bool { return !a.duty.IgnoreNeighbours }).with(need{"vip", "needs vip, for which the neighbours are asked"}), "false", AtReload,
@@ -269,67 +246,10 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	l.checkClientCheck(given["client-check"], &e.duty)
 }
 
-const vipForm = "an address with the length of its subnet, such as 10.0.0.100/24, and perhaps an interface"
-
-// vipList is one VIP or several.
-var vipList = shortest(listing("`address/length[ interface]`, one or several", vipForm, func(_ *loader, text string) (VIP, error) { return parseVIP(text) },
-	tree.Stringer).also(notBlank[VIP](vipForm)))
-
 var (
 	routeList = shortest(listing("a route, one or several", "a route, such as default via 10.0.0.254", func(_ *loader, text string) (iproute.Route, error) { return iproute.ParseRoute(text) }, tree.Stringer))
 	ruleList  = shortest(listing("a rule, one or several", "a rule, such as from 10.0.0.100 table 100", func(_ *loader, text string) (iproute.Rule, error) { return iproute.ParseRule(text) }, tree.Stringer))
 )
-
-func parseVIP(text string) (VIP, error) {
-	words := strings.Fields(text)
-	if len(words) == 3 && words[1] == "dev" { // as in keepalived and ip(8)
-		words = slices.Delete(words, 1, 2)
-	}
-	if a, err := hosts.ParseAddr(words[0]); err == nil {
-		return VIP{}, fmt.Errorf("the length of the subnet is missing after %v: `ip address` shows it at the host's own address, for example %v/%d", a, a, min(64, a.BitLen()-8))
-	}
-	p, err := netip.ParsePrefix(words[0])
-	if err != nil || len(words) > 2 || p.Addr().Is4In6() {
-		return VIP{}, fmt.Errorf("expected %s, found %s", vipForm, tree.Quote(text))
-	}
-	if _, err := hosts.ParseAddr(p.Addr().String()); err != nil {
-		return VIP{}, fmt.Errorf("expected %s, found %s", vipForm, err)
-	}
-	if p.Bits() < p.Addr().BitLen()-1 && p == p.Masked() {
-		return VIP{}, fmt.Errorf("%v is the address of the subnet itself: expected one of a host in it", p)
-	}
-	vip := VIP{Prefix: p}
-	if len(words) == 2 {
-		if _, err := netip.ParsePrefix(words[1]); err == nil {
-			return VIP{}, fmt.Errorf("%s is a second address: separate them with a comma", tree.Quote(words[1]))
-		}
-		if vip.Interface = words[1]; len(vip.Interface) > 127 || strings.Contains(vip.Interface, "/") {
-			return VIP{}, fmt.Errorf("%s is not the name of an interface", tree.Quote(vip.Interface))
-		}
-		if strings.Contains(words[1], ":") {
-			return vip.WithLabel(words[1])
-		}
-	}
-	return vip, nil
-}
-
-// maxLabel is the longest label of an address in bytes, as in Linux.
-const maxLabel = 15
-
-// WithLabel returns the VIP with a label such as eth0:1, on the interface that the label names.
-func (v VIP) WithLabel(label string) (VIP, error) {
-	link, name, _ := strings.Cut(label, ":")
-	switch {
-	case link == "" || name == "":
-		return VIP{}, fmt.Errorf("expected a label of an interface, a colon and a name, such as eth0:1, found %s", tree.Quote(label))
-	case !v.Prefix.Addr().Is4():
-		return VIP{}, fmt.Errorf("a label such as %s is only for IPv4 addresses: write %s", tree.Quote(label), link)
-	case len(label) > maxLabel:
-		return VIP{}, fmt.Errorf("the label %s has %d bytes, and Linux allows %d: shorten it", tree.Quote(label), len(label), maxLabel)
-	}
-	v.Interface, v.Label = link, label
-	return v, nil
-}
 
 // checkDuties finds aliases that are described in two places, and VIPs that cannot work.
 func (l *loader) checkDuties(c *Config) {

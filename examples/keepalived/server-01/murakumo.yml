@@ -8,7 +8,7 @@ port: 0   # keepalived serves no names, so nobody needs those of this host
 http-address: 9153
 alias:
   - name: web
-    vip: "10.0.0.100/24 eth0:web"
+    vip: "10.0.0.100/24 eth0:web exact"
     rank: 150
     preempt: 3   # this host takes over from one with a lower rank
     check: /usr/bin/pgrep nginx

@@ -1,7 +1,6 @@
 package vip
 
 import (
-	"encoding/binary"
 	"fmt"
 	"net"
 	"os"
@@ -54,20 +53,4 @@ func (d device) hasNeighbours() bool {
 func (d device) forwards() bool {
 	value, err := os.ReadFile("/proc/sys/net/ipv6/conf/" + d.name + "/forwarding")
 	return err == nil && len(value) > 0 && value[0] != '0'
-}
-
-// keepOthers makes the kernel keep the other addresses of a subnet when the first one goes. Most hosts have this setting from
-// systemd. It works with a read-only /proc/sys, too.
-func keepOthers(link int) error {
-	const promoteSecondaries = 20 // IPV4_DEVCONF_PROMOTE_SECONDARIES
-	request := nl.NewNetlinkRequest(unix.RTM_SETLINK, unix.NLM_F_ACK)
-	message := nl.NewIfInfomsg(unix.AF_UNSPEC)
-	message.Index = int32(link)
-	request.AddData(message)
-	families := nl.NewRtAttr(unix.IFLA_AF_SPEC, nil)
-	settings := families.AddRtAttr(unix.AF_INET, nil).AddRtAttr(unix.IFLA_INET_CONF, nil)
-	settings.AddRtAttr(promoteSecondaries, binary.NativeEndian.AppendUint32(nil, 1))
-	request.AddData(families)
-	_, err := request.Execute(unix.NETLINK_ROUTE, 0)
-	return err
 }

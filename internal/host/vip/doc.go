@@ -22,5 +22,6 @@
 //
 // An address is added with the full prefix length (/32, /128) if its interface already
 // has an address in the same subnet. Otherwise the kernel could treat the two as primary
-// and secondary, and would remove the host's own address together with a virtual IP.
+// and secondary, and would remove the host's own address together with a virtual IP. An exact
+// one has the length of the file. Then subnet.go keeps the host's addresses and routes from harm.
 package vip

@@ -68,6 +68,10 @@ func parseAddress(message []byte) address {
 			peer, _ = netip.AddrFromSlice(v)
 		case unix.IFA_CACHEINFO: // all bits are set for an unlimited lifetime
 			a.temporary = nl.DeserializeIfaCacheInfo(v).Valid <= uint32(restartLifetime/time.Second)
+		case unix.IFA_BROADCAST:
+			a.broadcast, _ = netip.AddrFromSlice(v)
+		case unix.IFA_FLAGS:
+			a.noPrefixRoute = header.Family == unix.AF_INET && binary.NativeEndian.Uint32(v)&unix.IFA_F_NOPREFIXROUTE != 0
 		case unix.IFA_LABEL:
 			if bytes.ContainsRune(v, ':') { // otherwise it is the name of the interface
 				a.label = unix.ByteSliceToString(v)
@@ -107,8 +111,8 @@ func familyOf(a address) byte {
 }
 
 // addressBody returns the body of a request about an address: struct ifaddrmsg and its attributes.
-func addressBody(a address, flags byte) []byte {
-	body := append(make([]byte, 0, 64), familyOf(a), byte(a.Bits()), flags, unix.RT_SCOPE_UNIVERSE)
+func addressBody(a address) []byte {
+	body := append(make([]byte, 0, 64), familyOf(a), byte(a.Bits()), 0, unix.RT_SCOPE_UNIVERSE)
 	body = binary.NativeEndian.AppendUint32(body, uint32(a.link))
 	return appendAttribute(body, unix.IFA_LOCAL, a.Addr().AsSlice())
 }
@@ -118,9 +122,6 @@ func appendAttribute(body []byte, kind uint16, value []byte) []byte {
 	body = append(binary.NativeEndian.AppendUint16(body, kind), value...)
 	return append(body, make([]byte, -len(value)&3)...)
 }
-
-// isSubnet reports whether the kernel may remove other addresses together with this one, see keepOthers.
-func isSubnet(a address) bool { return a.Addr().Is4() && a.Bits() < 32 }
 
 // Set adds addresses, or extends their lifetimes, and returns the error of each. After each call
 // the kernel looks through all addresses, so many of them belong into one call.
@@ -132,28 +133,39 @@ func (k *kernel) Set(all ...timed) []error {
 			_, kept = keepOthers(a.link), a.link
 		}
 		valid := uint32(a.life / time.Second)
-		preferred, flags := valid, byte(0)
+		preferred, flags := valid, uint32(0)
 		if a.Addr().Is6() {
 			// Not preferred: otherwise this host could use it as the source of its own
 			// connections. And no detection of duplicates, which takes a second, and in which the
 			// previous node could still answer.
 			preferred, flags = 0, unix.IFA_F_NODAD
 		}
+		if a.noPrefixRoute || hasOwnRoute(a.address) {
+			flags |= unix.IFA_F_NOPREFIXROUTE
+		}
 		var times [unix.SizeofIfaCacheinfo]byte
 		binary.NativeEndian.PutUint32(times[0:], preferred)
 		binary.NativeEndian.PutUint32(times[4:], valid)
-		body := appendAttribute(addressBody(a.address, flags), unix.IFA_CACHEINFO, times[:])
+		body := appendAttribute(addressBody(a.address), unix.IFA_CACHEINFO, times[:])
+		body = appendAttribute(body, unix.IFA_FLAGS, nl.Uint32Attr(flags))
+		if a.broadcast.IsValid() {
+			body = appendAttribute(body, unix.IFA_BROADCAST, a.broadcast.AsSlice())
+		}
 		if a.label != "" {
 			body = appendAttribute(body, unix.IFA_LABEL, nl.ZeroTerminated(a.label))
 		}
 		requests[i] = netio.Request{Kind: unix.RTM_NEWADDR, Flags: unix.NLM_F_CREATE | unix.NLM_F_REPLACE, Body: body}
 	}
 	errs := k.do(requests...)
+	var routed []timed
 	for i, err := range errs {
 		if err != nil {
 			errs[i] = fmt.Errorf("add the virtual IP %s to %s: %w", all[i].Prefix, k.LinkName(all[i].link), explain(err))
+		} else if hasOwnRoute(all[i].address) {
+			routed = append(routed, all[i])
 		}
 	}
+	k.setSubnetRoutes(routed)
 	return errs
 }
 
@@ -162,10 +174,13 @@ func (k *kernel) Remove(a address) error {
 	if isSubnet(a) {
 		_ = keepOthers(a.link) // the setting may have been changed since; an error is that of the next call as well
 	}
-	body := appendAttribute(addressBody(a, 0), unix.IFA_ADDRESS, a.Addr().AsSlice()) // so the length counts, too
+	body := appendAttribute(addressBody(a), unix.IFA_ADDRESS, a.Addr().AsSlice()) // so the length counts, too
 	err := k.do(netio.Request{Kind: unix.RTM_DELADDR, Body: body})[0]
 	if err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("remove the virtual IP %s from %s: %w", a.Prefix, k.LinkName(a.link), explain(err))
+	}
+	if hasOwnRoute(a) {
+		k.removeSubnetRoute(a)
 	}
 	return nil
 }

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/config"
@@ -639,60 +638,6 @@ func TestRefuse(t *testing.T) {
 		pseudo := append(slices.Clone(got[12:20]), 0, unix.IPPROTO_TCP, 0, 20)
 		if checksum(got[:20]) != 0 || checksum(append(pseudo, got[20:]...)) != 0 {
 			t.Errorf("wrong checksums in % x", got)
-		}
-	})
-}
-
-// TestForwardedConnections: a client waits for an answer of a container. When the virtual IP has gone, it gets a reset.
-func TestForwardedConnections(t *testing.T) {
-	inNamespace(t, func(t *testing.T, eth0, neighbour netlink.Link) {
-		gone := netip.MustParseAddr("10.0.0.100")
-		add(t, eth0, "10.0.0.100/24", 0)
-		server, err := net.Listen("tcp4", "10.0.0.100:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer server.Close()
-		enter := otherHost(t, neighbour, "10.0.0.9/24")
-		ended := make(chan error, 1)
-		go func() {
-			enter()
-			c, err := net.DialTimeout("tcp4", server.Addr().String(), 10*time.Second)
-			if err == nil {
-				defer c.Close()
-				_ = c.SetReadDeadline(time.Now().Add(time.Minute)) // only a failure takes this long
-				_, err = c.Read([]byte{0})
-			}
-			ended <- err
-		}()
-		c, err := server.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		// The socket is here, but without the address it is as mute as one of a container, to which the kernel passed on the packets.
-		client, address := c.RemoteAddr().(*net.TCPAddr), c.LocalAddr().(*net.TCPAddr)
-		if err := netlink.ConntrackCreate(netlink.ConntrackTable, netlink.FAMILY_V4, &netlink.ConntrackFlow{
-			FamilyType: netlink.FAMILY_V4, TimeOut: 100, ProtoInfo: &netlink.ProtoInfoTCP{State: nl.TCP_CONNTRACK_ESTABLISHED},
-			Forward: netlink.IPTuple{Protocol: unix.IPPROTO_TCP, SrcIP: client.IP, SrcPort: uint16(client.Port), DstIP: address.IP, DstPort: uint16(address.Port)},
-			Reverse: netlink.IPTuple{Protocol: unix.IPPROTO_TCP, SrcIP: net.IPv4(172, 17, 0, 2), SrcPort: 80, DstIP: client.IP, DstPort: uint16(client.Port)},
-		}); err != nil {
-			t.Fatal(err)
-		}
-		if err := netlink.AddrDel(eth0, netlinkAddress(at(eth0.Attrs().Index, "10.0.0.100/24"))); err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		refusing := make(chan error)
-		go func() {
-			refusing <- new(kernel).Refuse(ctx, []netip.Addr{gone}, func(ip netip.Addr) bool { return ip == gone })
-		}()
-		if err := <-ended; !errors.Is(err, unix.ECONNRESET) {
-			t.Errorf("the client waits in vain: %v", err)
-		}
-		cancel()
-		if err := <-refusing; err != nil {
-			t.Error(err)
 		}
 	})
 }

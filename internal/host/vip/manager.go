@@ -31,7 +31,7 @@ type system interface {
 	// EndConnections resets the TCP connections of addresses that are removed next, and returns their number.
 	EndConnections(leaving []address) (int, error)
 	// Refuse refuses TCP connections that neighbours open to addresses for which refused returns true, until ctx is done. It ends those to
-	// the addresses in gone that this machine passed on, such as to a container.
+	// the addresses in gone that this machine passed on to a container or guest of its own.
 	Refuse(ctx context.Context, gone []netip.Addr, refused func(netip.Addr) bool) error
 	// Dropped returns who sends packets for these addresses to this machine in vain, at the latest when ctx is done.
 	Dropped(ctx context.Context, wanted map[netip.Addr]sought) map[netip.Addr]net.HardwareAddr
@@ -359,6 +359,13 @@ func (m *Manager) tryAdd(view *machineView, h *holding) error {
 	h.ends = time.Now().Add(life)
 	if err := m.system.Set(timed{at, life})[0]; err != nil {
 		return err
+	}
+	for _, a := range view.with(at.Addr()) {
+		if a.link == at.link && a.Prefix != at.Prefix && a.Addr().Is4() { // only now, so clients notice nothing
+			if err := m.system.Remove(a); err != nil {
+				return err
+			}
+		}
 	}
 	h.at = at
 	delete(m.released, at.Addr())

@@ -16,6 +16,9 @@ type address struct {
 	netip.Prefix
 	link  int    // the index of its interface
 	label string // such as eth0:1; "": none.
+	// broadcast and noPrefixRoute are only for IPv4, see [config.VIP].
+	broadcast     netip.Addr
+	noPrefixRoute bool
 	// temporary reports that it has a lifetime of seconds, as virtual IPs have.
 	temporary bool
 	// duplicate reports that the kernel found another host with it (dadfailed) and does not
@@ -31,7 +34,7 @@ const loopback = 1
 // such an interface, an address of a cloud goes on lo.
 func place(v config.VIP, link int, all []address) (at address, ok bool) {
 	ip := v.Prefix.Addr()
-	at = address{Prefix: v.Prefix, link: link, label: v.Label, temporary: true}
+	at = address{Prefix: v.Prefix, link: link, label: v.Label, broadcast: v.Broadcast, noPrefixRoute: v.NoPrefixRoute, temporary: true}
 	length := -2 // of the smallest subnet so far
 	for _, a := range all {
 		if a.Addr() == ip || a.temporary || link != 0 && a.link != link {
@@ -49,12 +52,18 @@ func place(v config.VIP, link int, all []address) (at address, ok bool) {
 			at.Prefix, at.link = netip.PrefixFrom(ip, ip.BitLen()), a.link
 		}
 	}
+	if v.Exact {
+		at.Prefix = v.Prefix
+	}
 	if at.link == 0 && v.InCloud && v.Interface == "" {
 		at.Prefix, at.link = netip.PrefixFrom(ip, ip.BitLen()), loopback
 	}
 	for _, a := range all {
 		if a.Addr() == ip && a.link == at.link && !a.duplicate {
-			at.Prefix = a.Prefix // it is there and only needs a lifetime
+			// It is there and only needs a lifetime. Only IPv4 can get another length without a gap, see tryAdd.
+			if a.Prefix == at.Prefix || !v.Exact || ip.Is6() {
+				at.Prefix, at.broadcast, at.noPrefixRoute = a.Prefix, a.broadcast, a.noPrefixRoute
+			}
 			if !a.temporary && v.Label == "" {
 				at.label = a.label // that of the administrator
 			}
@@ -65,27 +74,17 @@ func place(v config.VIP, link int, all []address) (at address, ok bool) {
 
 // displaces reports whether a virtual IP has the place of the host's own address on its interface, given all addresses in the
 // order of the kernel. The host would use it as the source of its connections, which would end when the duty moves.
-func displaces(v address, all []address) bool {
-	if v.Addr().Is6() {
-		return false // it is not preferred
+// An exact one keeps the route to its subnet if the host's own address has none.
+func displaces(v address, isExact bool, all []address) bool {
+	at := slices.Index(all, v)
+	if v.Addr().Is6() || at < 0 {
+		return false // IPv6 is not preferred
 	}
-	before, after, subnet := false, false, false
-	for seen, i := false, 0; i < len(all); i++ {
-		a := all[i]
-		switch {
-		case a == v:
-			seen = true
-			continue
-		case a.link != v.link || a.temporary || a.Addr().Is6():
-			continue
-		case seen:
-			after = true
-		default:
-			before = true
-		}
-		subnet = subnet || seen && a.Masked() == v.Masked() || !v.IsSingleIP() && a.IsSingleIP() && v.Contains(a.Addr())
-	}
-	return after && !before || subnet
+	isOwn := func(a address) bool { return a.link == v.link && !a.temporary && a.Addr().Is4() }
+	sharesSubnet := func(a address) bool { return isOwn(a) && a.Masked() == v.Masked() }
+	isCovered := func(a address) bool { return isOwn(a) && a.IsSingleIP() && v.Contains(a.Addr()) }
+	precedes := func(is func(address) bool) bool { return slices.IndexFunc(all, is) > at }
+	return precedes(isOwn) || precedes(sharesSubnet) || !isExact && !v.IsSingleIP() && slices.ContainsFunc(all, isCovered)
 }
 
 // GatewayAnswers reports whether the gateway on the link of an address of this machine has answered since that link came up. Then the port

@@ -18,7 +18,7 @@ import (
 // Clients that connect to a virtual IP after this host has given it away, and before the next one has it, would wait: the kernel
 // drops their first packet, and they repeat it after a second. So this host refuses them until another one announces the address, and
 // they try again at once. Then it has to stop: as a router, it may be on their way to that host. It also ends connections that it passed on
-// to containers, see forwarded.go. This is for IPv4 only.
+// to its containers, and leaves alone those that may have a server on another machine: see forwarded.go. This is for IPv4 only.
 
 // refuseFor is how long at most. The next host has the address by then, or nobody has.
 const refuseFor = 3 * time.Second
@@ -89,7 +89,7 @@ const (
 )
 
 // Refuse answers neighbours that open a TCP connection to an address for which refused returns true, until ctx is done. It ends connections
-// to the addresses in gone.
+// to the addresses in gone whose server is on this host.
 func (*kernel) Refuse(ctx context.Context, gone []netip.Addr, refused func(netip.Addr) bool) error {
 	out, err := netio.OpenPacketSocket()
 	if err != nil {
@@ -103,7 +103,10 @@ func (*kernel) Refuse(ctx context.Context, gone []netip.Addr, refused func(netip
 	defer context.AfterFunc(ctx, func() { in.Close() })()
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	asking.Go(func() { askForwarded(ctx, out, gone) })
+	r := newRefusal(tracksConnections())
+	if r.mayTranslate {
+		asking.Go(func() { r.served.find(gone, asker(ctx, out)) })
+	}
 	for packet := make([]byte, 2048); ; {
 		n, link, from, err := in.Read(packet)
 		if ctx.Err() != nil {
@@ -112,24 +115,30 @@ func (*kernel) Refuse(ctx context.Context, gone []netip.Addr, refused func(netip
 		if err != nil {
 			return err
 		}
-		if to, ok := netip.AddrFromSlice(packet[16:20]); ok && n >= 40 && refused(to) {
-			_ = out.Send(link, unix.ETH_P_IP, from, reset(packet[:n])) // the client repeats its attempt
+		if s, ok := parseSegment(packet[:n]); ok && refused(s.to.Addr()) && r.resets(s, link) {
+			_ = out.Send(link, unix.ETH_P_IP, from, s.reset().packet()) // the client repeats its attempt
 		}
 	}
 }
 
-// reset returns the answer to an IPv4 packet with a TCP segment that belongs to no connection (RFC 9293, 3.10.7.1).
-func reset(packet []byte) []byte {
-	ip, tcp := packet[:ipHeader], packet[4*(packet[0]&15):]
-	port := func(at int) uint16 { return binary.BigEndian.Uint16(tcp[at:]) }
-	from, to := netip.AddrFrom4([4]byte(ip[12:])), netip.AddrFrom4([4]byte(ip[16:]))
-	answer := segment{from: netip.AddrPortFrom(to, port(2)), to: netip.AddrPortFrom(from, port(0))}
-	if tcp[13]&tcpACK != 0 {
-		answer.flags, answer.sequence = tcpRST, binary.BigEndian.Uint32(tcp[8:])
-	} else {
-		answer.flags, answer.acknowledged = tcpRST|tcpACK, binary.BigEndian.Uint32(tcp[4:])+1
+// refusal decides which packets for an address that was given away get a reset.
+type refusal struct {
+	mayTranslate bool // the kernel may change destinations
+	forwards     memo[inlet, bool]
+	served       servedHere
+}
+
+func newRefusal(mayTranslate bool) *refusal {
+	return &refusal{mayTranslate: mayTranslate, served: servedHere{connections: map[connection]bool{}}}
+}
+
+// resets reports whether the server of a segment that has arrived at an interface is known to be on this host.
+func (r *refusal) resets(s segment, link int) bool {
+	if s.flags&(tcpSYN|tcpACK) != tcpSYN {
+		return r.served.has(connection{s.from, s.to})
 	}
-	return answer.packet()
+	mayPassOn := r.mayTranslate && r.forwards.get(inlet{link, true}, inlet.mayForward)
+	return !mayPassOn || r.served.hasPort(s.to)
 }
 
 // segment is one of TCP without data.
@@ -137,6 +146,29 @@ type segment struct {
 	from, to               netip.AddrPort
 	sequence, acknowledged uint32
 	flags                  byte
+}
+
+// parseSegment returns the header of the TCP segment in an IPv4 packet, and reports whether the packet is long enough.
+func parseSegment(packet []byte) (segment, bool) {
+	if len(packet) < ipHeader || len(packet) < int(4*(packet[0]&15))+tcpHeader {
+		return segment{}, false
+	}
+	tcp := packet[4*(packet[0]&15):]
+	return segment{
+		from:         netip.AddrPortFrom(netip.AddrFrom4([4]byte(packet[12:])), binary.BigEndian.Uint16(tcp[0:])),
+		to:           netip.AddrPortFrom(netip.AddrFrom4([4]byte(packet[16:])), binary.BigEndian.Uint16(tcp[2:])),
+		sequence:     binary.BigEndian.Uint32(tcp[4:]),
+		acknowledged: binary.BigEndian.Uint32(tcp[8:]),
+		flags:        tcp[13],
+	}, true
+}
+
+// reset returns the answer to a segment that belongs to no connection (RFC 9293, 3.10.7.1).
+func (s segment) reset() segment {
+	if s.flags&tcpACK != 0 {
+		return segment{from: s.to, to: s.from, flags: tcpRST, sequence: s.acknowledged}
+	}
+	return segment{from: s.to, to: s.from, flags: tcpRST | tcpACK, acknowledged: s.sequence + 1}
 }
 
 // ipHeader and tcpHeader are the sizes without options.

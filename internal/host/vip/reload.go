@@ -40,7 +40,10 @@ func (m *Manager) replacedBy(d config.Duty) []*holding {
 	return slices.DeleteFunc(all, func(h *holding) bool { return isAmong(h.vip, d.VIPs) })
 }
 
-// isAmong reports whether a list has a virtual IP with the same netmask, interface and label.
+// isAmong reports whether a list has a virtual IP with the same netmask, interface and label. Its options do not count:
+// they are not worth the connections of its clients.
 func isAmong(v config.VIP, list []config.VIP) bool {
-	return slices.ContainsFunc(list, func(other config.VIP) bool { return other.String() == v.String() })
+	return slices.ContainsFunc(list, func(other config.VIP) bool {
+		return other.Prefix == v.Prefix && other.Interface == v.Interface && other.Label == v.Label
+	})
 }

@@ -324,7 +324,7 @@ func (m *Manager) check() {
 		}
 	}
 	for _, h := range m.held {
-		if h.at.link != 0 && displaces(h.at, all) {
+		if h.at.link != 0 && displaces(h.at, h.vip.Exact, all) {
 			m.Log.Info("the host's own address goes before a virtual IP; adding that again", "alias", h.alias, "address", h.at.Addr())
 			if err := m.system.Remove(h.at); err != nil {
 				m.Log.Warn("could not move a virtual IP behind the host's own address", "address", h.at.Addr(), "error", err)

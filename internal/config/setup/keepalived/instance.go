@@ -156,9 +156,7 @@ func (t *translator) vip(i *instance, s *Statement) {
 			v = with
 		}
 	}
-	if s.peek(s.option("scope")) == "global" { // as all virtual IPs have it
-		s.value("scope")
-	}
+	v = t.asInKernel(v, s)
 	t.VIPs, i.vips = append(t.VIPs, prefix.Addr()), append(i.vips, v)
 }
 
