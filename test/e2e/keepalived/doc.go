@@ -19,12 +19,19 @@
 //	app restarts on a          it fails for 0.6 s, beginning with the next check
 //	the daemon stops on a, the daemon starts on a
 //	the link goes down on a, the link comes up on a
-//	on a: COMMAND
+//	on a: COMMAND, on all: COMMAND
+//	a client connects to 10.0.0.100:7007, the client writes
+//
+// Clients have 10.0.0.50 and fd00::50. At port 7007, each host and a further server, 10.0.0.60, answer with their names.
+//
+// After each event, the two runs are also compared with each other: the addresses and routes in the kernel of each host, and what
+// clients get at each virtual IP, from port 7007 and by HTTP from port 80. A story has only the lines in which they differ.
 //
 // A line that begins with "keepalived:" or "murakumo:" is true of that program only. Such a difference needs a remark, and a
 // remark needs a difference, unless it says "as in keepalived". How long something takes is no difference.
 //
-// -update records what both programs do, and -programs FOLDER tries another build:
+// -update records what both programs do, -programs FOLDER tries another build, and -stories FOLDER plays the files *.txt there. The
+// sandbox has to see these folders. A virtual IP has to be like 10.0.x.1xx or fd00::1xx.
 //
 //	test/sandbox/run env MURAKUMO_SOAK=true go test ./test/e2e/keepalived -run TestStories/weight -update
 package keepalived

@@ -20,6 +20,7 @@ import (
 var (
 	update = flag.Bool("update", false, "write what the daemons do to testdata; commit only a difference that you understand")
 	others = flag.String("programs", "", "folder with murakumo and mrkmctl, in place of the present ones")
+	folder = flag.String("stories", "", "folder with files to play, in place of those in testdata")
 )
 
 func TestMain(m *testing.M) {
@@ -58,8 +59,12 @@ func programs(t *testing.T) string {
 
 // eachFile runs a test for each file of the table.
 func eachFile(t *testing.T, test func(t *testing.T, path string, f *file)) {
-	paths, err := filepath.Glob("testdata/*/*.txt")
-	if err != nil || len(paths) < 20 {
+	pattern, least := "testdata/*/*.txt", 20
+	if *folder != "" {
+		pattern, least = filepath.Join(*folder, "*.txt"), 1
+	}
+	paths, err := filepath.Glob(pattern)
+	if err != nil || len(paths) < least {
 		t.Fatalf("only %d files: %v", len(paths), err)
 	}
 	for _, path := range paths {
@@ -88,16 +93,19 @@ func TestStories(t *testing.T) {
 	needs.Program(t, "keepalived", "keepalived")
 	programs(t)
 	eachFile(t, func(t *testing.T, path string, f *file) {
-		if !strings.Contains(path, "/quick/") {
+		if *folder == "" && !strings.Contains(path, "/quick/") {
 			needs.OnlySoak(t)
 		}
 		t.Parallel()
 		var old, now [][]string
 		var remarks []string
+		var oldSights, newSights []sight
 		var labs sync.WaitGroup
 		labs.Go(func() {
 			t.Run(keepalived.name, func(t *testing.T) {
-				old = newLab(t, f).playAll(f.events)
+				l := newLab(t, f)
+				old = l.playAll(f.events)
+				oldSights = l.sights
 			})
 		})
 		labs.Go(func() {
@@ -111,10 +119,18 @@ func TestStories(t *testing.T) {
 				l.checkHolders()
 				if l.daemon == murakumo {
 					now = l.playAll(f.events)
+					newSights = l.sights
 				}
 			})
 		})
-		if labs.Wait(); !*update || t.Failed() {
+		if labs.Wait(); t.Failed() {
+			return
+		}
+		for i := range min(len(oldSights), len(newSights)) {
+			onlyOld, onlyNew := compare(t, f.events[i], oldSights[i], newSights[i])
+			old[i], now[i] = append(old[i], onlyOld...), append(now[i], onlyNew...)
+		}
+		if !*update {
 			return
 		}
 		f.remarks = remarks

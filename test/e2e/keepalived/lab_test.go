@@ -25,6 +25,8 @@ type lab struct {
 	monitor string // the file with the changes of all addresses, in their exact order
 	marks   int    // see catchUp
 	daemon  daemon
+	client  client
+	sights  []sight // after each event that was played
 }
 
 // host has its own network, processes, name, /etc, /run, /var/lib and /var/log, and no systemd.
@@ -67,6 +69,7 @@ func newLab(t *testing.T, f *file) *lab {
 		})
 	}
 	l.watch()
+	l.serve()
 	return l
 }
 
@@ -116,7 +119,7 @@ func (l *lab) catchUp() {
 }
 
 // vipChange matches a line of ip monitor about a virtual IP.
-var vipChange = regexp.MustCompile(`(?m)^\[nsid (\d+)\] ?(Deleted)?.* inet6? (10\.0\.0\.1\d\d|fd00::1\d\d)/`)
+var vipChange = regexp.MustCompile(`(?m)^\[nsid (\d+)\] ?(Deleted)?.* inet6? (10\.0\.\d\.1\d\d|fd00::1\d\d)/`)
 
 // addresses returns for each virtual IP the hosts that have it now, and all that have ever taken it, in their order.
 func (l *lab) addresses() (holders, takers map[string][]string) {
@@ -189,10 +192,11 @@ func (l *lab) powerOff() {
 	l.catchUp()
 }
 
-// powerOff also takes its link and its addresses away.
+// powerOff also takes its link, its addresses and their routes away.
 func (h *host) powerOff() {
 	h.kill()
-	h.run("sh", "-ec", `ip -n $1 link set port-$2 down; ip -n $3 address flush dev eth0 scope global`, "off", h.lab.name, h.name, h.network)
+	h.run("sh", "-ec", `ip -n $1 link set port-$2 down
+		for link in eth0 eth1; do ip -n $3 address flush dev $link scope global; done; ip -n $3 -6 route flush root fd00::/8`, "off", h.lab.name, h.name, h.network)
 }
 
 // try runs a line of the shell on a host.

@@ -47,6 +47,13 @@ var events = map[string]func(l *lab, w []string){
 		l.run("ip", "-n", l.name, "link", "set", "port-"+w[2], w[1])
 	},
 	`on (\w): (.*)`: func(l *lab, w []string) { l.host(w[1]).sh(w[2]) },
+	`on all: (.*)`: func(l *lab, w []string) {
+		for _, h := range l.hosts {
+			h.sh(w[1])
+		}
+	},
+	`a client connects to (\S+)`: func(l *lab, w []string) { l.connect(w[1]) },
+	`the client writes`:          func(l *lab, _ []string) { l.write() },
 }
 
 const atOnce = "at once"
@@ -76,6 +83,7 @@ func (l *lab) cause(text string) (outcome func() []string) {
 	for _, h := range l.hosts {
 		h.called = len(h.read("log/calls"))
 	}
+	l.client.got = nil
 	known := false
 	for pattern, do := range events {
 		if words := regexp.MustCompile("^" + pattern + "$").FindStringSubmatch(text); words != nil {
@@ -101,6 +109,7 @@ func (l *lab) cause(text string) (outcome func() []string) {
 				lines = append(lines, describeCalls(h.name, h.read("log/calls")[h.called:], startsDaemon.MatchString(text))...)
 			}
 		}
+		lines = append(lines, l.client.got...)
 		slices.Sort(lines)
 		return lines
 	}
@@ -167,12 +176,13 @@ func (l *lab) play(e event) []string { return l.playEvent(e, false) }
 func (l *lab) playAll(events []event) (outcomes [][]string) {
 	for i, e := range events {
 		outcomes = append(outcomes, l.playEvent(e, i == len(events)-1))
+		l.sights = append(l.sights, l.look())
 	}
 	return outcomes
 }
 
 func (l *lab) playEvent(e event, last bool) []string {
-	want := e.outcomes[l.daemon.name]
+	want := slices.DeleteFunc(slices.Clone(e.outcomes[l.daemon.name]), isSeen.MatchString)
 	isWanted := func(got []string) bool { return *update || slices.Equal(withoutIdle(got), withoutIdle(want)) }
 	got := settle(l.cause(e.text), isWanted, calmAfter(want, last))
 	if !isWanted(got) {
