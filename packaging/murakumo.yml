@@ -108,6 +108,8 @@ alias:
     # if the check fails on all hosts, none has the address
 #    release-unhealthy: true
 #    hook-style: vrrp
+    # hooks and checks start and end as under keepalived
+#    scripts: keepalived
 #    on-fault: /usr/local/sbin/demote fault
 #    on-shutdown: /usr/local/sbin/demote stop
 
@@ -345,6 +347,7 @@ proxy:
 #    check: tcp_check 80
 #    check-interval: 5
 #    check-timeout: 5
+#    scripts: murakumo
 
 # --- The daemon --------------------------------------------------------------
 

@@ -164,6 +164,9 @@ func (c *commandLine) tell(tr keepalived.Translation, h setup.Host, std stdio) {
 	if tr.Unneeded != nil {
 		fmt.Fprintf(std.out, "not needed     %s\n", strings.Join(tr.Unneeded, ", "))
 	}
+	for _, difference := range tr.ScriptDifferences {
+		fmt.Fprintf(std.out, "scripts        %s\n", difference)
+	}
 	for _, r := range tr.Remarks {
 		if !r.Blocks {
 			fmt.Fprintf(std.out, "look at        %s\n", r)

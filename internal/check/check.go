@@ -9,8 +9,9 @@
 //
 // A probe has no timeout of its own. It returns as soon as ctx ends, whatever it
 // is waiting for. Before it returns it closes its connections and kills the
-// programs that it started, so a check every second leaks nothing. The only
-// exception is a program that leaves its process group to outlive [Command].
+// programs that it started, so a check every second leaks nothing. The
+// exceptions are a program that leaves its process group to outlive [Command], and the
+// scripts of keepalived: they get 2 s to end, and what they start in the background stays.
 //
 // Probes can run concurrently. Each opens a new connection: with a pool, a dead
 // server would be noticed late.
@@ -25,6 +26,7 @@ import (
 	"strings"
 
 	"murakumo/internal/check/expr"
+	"murakumo/internal/lib/process"
 )
 
 // ErrUnknown is in the error of a probe that cannot tell whether the service works.
@@ -76,7 +78,7 @@ func CompileAt(s *expr.Script, service netip.AddrPort, env ...string) Probe {
 				c = c.At(service)
 			}
 			if argv := c.Program(); argv != nil {
-				return runProgram(ctx, argv, env, new(outputHead))
+				return runProgram(ctx, process.Command{Argv: argv, Env: env, Keepalived: s.Keepalived}, new(outputHead))
 			}
 			err := runOne(ctx, inOwnWords(newProbe[c.Name](c)))
 			authorities.rereadIfUnknown(err)

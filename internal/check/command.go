@@ -8,11 +8,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"murakumo/internal/lib/process"
 	"murakumo/internal/lib/program"
 )
 
@@ -21,8 +19,8 @@ const (
 	// result into the first line. The rest is read and dropped, so that the
 	// program never blocks.
 	maxOutput = 4 << 10
-	// outputGrace is how long the output is read after the program has ended.
-	// Only a process that left the group can still have the pipe open then.
+	// outputGrace is how long the output is read after the program has ended, if
+	// a process that it has left behind still has the pipe open.
 	outputGrace = 250 * time.Millisecond
 )
 
@@ -30,11 +28,8 @@ const (
 // status 0 is success. For any other, the error has the status, and the first and
 // last line of the output. argv[0] is an absolute path. No shell is involved.
 //
-// The program gets no input, the directory / and a small fixed environment, so
-// that the result does not depend on how the daemon was started; env adds variables,
-// in the form name=value. It runs in a process group of its own. The group is killed
-// when ctx ends and when the program has ended. A process that has left the group is
-// not killed; if it keeps the output open, the probe waits for outputGrace.
+// It runs as package process describes; env adds variables, in the form name=value. Its
+// process group is killed when ctx ends and when the program has ended.
 func Command(argv []string, env ...string) Probe {
 	if len(argv) == 0 || !filepath.IsAbs(argv[0]) {
 		return func(context.Context) error {
@@ -52,42 +47,42 @@ func Command(argv []string, env ...string) Probe {
 // program has written to standard output and standard error.
 func Output(ctx context.Context, argv, env []string) (string, error) {
 	var out outputHead
-	if err := runProgram(ctx, argv, env, &out); err != nil {
+	if err := runProgram(ctx, process.Command{Argv: argv, Env: env}, &out); err != nil {
 		return out.buf.String(), forLog(fmt.Errorf("%s: %w", argv[0], err))
 	}
 	return out.buf.String(), nil
 }
 
-// runProgram runs a program with further environment variables. The caller adds the path to the error.
-func runProgram(ctx context.Context, argv, env []string, out *outputHead) error {
+// runProgram runs the program of a check. The caller adds the path to the error.
+func runProgram(ctx context.Context, cmd process.Command, out *outputHead) error {
 	// Before each run: its permissions may have changed since the configuration
 	// was read.
-	if err := program.Check(argv[0]); err != nil {
-		return cannotRun{fmt.Errorf("refuse to run it: %w", err)}
+	refusal := program.Check(cmd.Argv[0])
+	if refusal == nil && cmd.Keepalived {
+		refusal = program.CheckScripts(cmd.Argv)
+	}
+	if refusal != nil {
+		return cannotRun{fmt.Errorf("refuse to run it: %w", refusal)}
 	}
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("not started: %w", err)
 	}
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = append([]string{"PATH=" + program.Path, "LANG=C"}, env...)
-	cmd.Dir = "/"
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.WaitDelay = outputGrace
-	if err := cmd.Start(); err != nil {
-		return cannotRun{program.StartError(argv[0], err)}
+	cmd.Stdout, cmd.OutputWait = out, outputGrace
+	if cmd.Keepalived {
+		cmd.Grace = process.KeepalivedGrace
+	} else {
+		cmd.KillsChildren = true
 	}
-	// When ctx ends, os/exec kills only the program. Kill the rest of its group
-	// before Wait: afterwards the kernel may give the group's number to others.
-	awaitExit(cmd.Process.Pid)
-	_ = unix.Kill(-cmd.Process.Pid, unix.SIGKILL) // mostly the group is empty
-	err := cmd.Wait()
+	err := cmd.Run(ctx)
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
 	switch {
-	case err == nil, errors.Is(err, exec.ErrWaitDelay):
-		return nil // exit status 0, maybe with the output still open
+	case err == nil:
+		return nil
+	case errors.As(err, new(process.StartError)):
+		return cannotRun{err}
 	case ctx.Err() != nil:
 		err = fmt.Errorf("killed: %w", ctx.Err())
-	case cmd.ProcessState.ExitCode() == notExecutable, cmd.ProcessState.ExitCode() == notFound:
+	case hasExited && (exit.ExitCode() == notExecutable || exit.ExitCode() == notFound):
 		err = cannotRun{err}
 	}
 	if text := out.summary(); text != "" {
@@ -110,19 +105,8 @@ func CannotRun(err error) bool {
 	return is
 }
 
-// awaitExit returns when the process has ended. The process stays a zombie until
-// Wait.
-func awaitExit(pid int) {
-	for {
-		err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
-		if err != unix.EINTR {
-			return
-		}
-	}
-}
-
 // outputHead keeps the first maxOutput bytes that are written to it. It needs no
-// lock: os/exec writes from one goroutine if both streams have the same writer.
+// lock: one goroutine writes both streams.
 type outputHead struct{ buf bytes.Buffer }
 
 func (h *outputHead) Write(p []byte) (int, error) {

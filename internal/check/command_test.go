@@ -171,8 +171,8 @@ func TestCommandWithBackgroundChild(t *testing.T) {
 // A process that has left the group is not killed. It does not delay the result by keeping
 // the output open.
 func TestCommandWithDetachedProcess(t *testing.T) {
-	needs.NoLeaks(t)
 	noChildren(t)
+	needs.NoLeaks(t) // waits for the sink of its output, before noChildren looks
 	ready, leave := fifo(t), fifo(t)
 	succeeds(t, sh(`setsid sh -c 'echo >"$0"; read line <"$1"' "$1" "$2" & read line <"$1"; exit 0`, ready, leave))
 	f, err := os.OpenFile(leave, os.O_WRONLY, 0)

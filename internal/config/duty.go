@@ -46,6 +46,8 @@ type Duty struct {
 	// HookStyle is how they are run, HookTimeout how long they may take; 0: as long as other hooks.
 	HookStyle   HookStyle
 	HookTimeout time.Duration
+	// KeepalivedScripts reports that the hooks and the programs of the checks run as under keepalived.
+	KeepalivedScripts bool
 	// ActivateTimeout is how long OnActivate may take when another node could take over.
 	ActivateTimeout time.Duration
 	// Preempt is how long a node of a better priority must be healthy before it takes the
@@ -140,6 +142,8 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"With `hook-style: vrrp`, runs in place of `on-inactivate` when the daemon stops, also on a standby."},
 	{"hook-style", ofDuty(func(d *Duty) *HookStyle { return &d.HookStyle }, ordinal[HookStyle](hookStyles...)), "murakumo", AtReload,
 		"`plain`: hooks get only the arguments in the file. `vrrp`: they run as the notify scripts of keepalived, and `keepalived` is its form with two states. `service`: as `plain`, while the VIP is there ([more](hooks.md#programs-that-you-already-have))."},
+	{"scripts", ofDuty(func(d *Duty) *bool { return &d.KeepalivedScripts }, scriptManner).unless(func(a *aliasEntry) bool { return !a.duty.KeepalivedScripts }), "murakumo", AtReload,
+		"`keepalived`: the hooks, and the programs of `check` and `rank-checks`, start and end as under keepalived. Hooks then have no time limit ([more](hooks.md#scripts-of-keepalived))."},
 	{"activate-timeout", ofDuty(func(d *Duty) *time.Duration { return &d.ActivateTimeout }, duration(time.Second, time.Hour)), "8", AtReload,
 		"An `on-activate` that runs longer is killed if another node can take over. For a hook that [calls a cloud](hooks.md#hooks-that-call-a-cloud), the default is 55."},
 	{"hook-timeout", ofDuty(func(d *Duty) *time.Duration { return &d.HookTimeout }, hookTimeout), "", AtReload,
@@ -241,6 +245,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		}
 	}
 	l.checkHooks(given, &e.duty)
+	l.readScripts(given, e)
 	l.checkUnits(given, &e.duty)
 	l.checkRanks(given, &e.duty)
 	l.checkClientCheck(given["client-check"], &e.duty)

@@ -114,6 +114,7 @@ var keyCases = map[string]struct {
 	"proxy.send-proxy":             {"v2", "Proxies[0].SendProxy = 2", "", "", "v3"},
 	"proxy.accept-proxy-from":      {"10.0.0.0/8", "Proxies[0].AcceptProxyFrom[0] = 10.0.0.0/8", "10.0.0.0/33", "a prefix", "{a: b}"},
 	"proxy.check":                  {"tcp_check 80", "Proxies[0].Check = tcp_check 80", "tcp_check 65536", "65535", "{port: 80}"},
+	"proxy.scripts":                {"keepalived", "Proxies[0].KeepalivedScripts = true", "", "", "patroni"},
 	"proxy.check-interval":         {"0.05", "Proxies[0].CheckInterval = 50ms", "301", "0.05…300", "often"},
 	"proxy.check-timeout":          {"300", "Proxies[0].CheckTimeout = 5m0s", "0", "0.05…300", "[3]"},
 	"proxy.backends.address":       {"'[2001:db8::1]:80'", `Proxies[0].Backends[0].Host = "2001:db8::1"`, "0.0.0.0:80", "not the address of a server", "[a]"},
@@ -153,6 +154,7 @@ var keyCases = map[string]struct {
 	"alias.confirm-after":  {"0.5", "HealthChecks[0].Rule.Confirm = 500ms", "0.049", "0.05…300", "soon"},
 	"alias.preempt":        {"1m", "Duties[0].Preempt = 1m0s", "0", "1…86400", "always"},
 	"alias.takeover-after": {"0.2", "Duties[0].TakeoverAfter = 200ms", "0.19", "0.2…300", "soon"},
+	"alias.scripts":        {"keepalived", "Duties[0].KeepalivedScripts = true", "", "", "patroni"},
 	"alias.exclusive":      {"true", "Duties[0].Exclusive = true", "", "", "maybe"},
 	"alias.units":          {"[srv.mount, nfs-server]", `Duties[0].Units[1] = "nfs-server"`, "nfs.target", "only groups other units", "{a: b}"},
 	"alias.devices":        {"[/dev/sdb, /dev/drbd0]", `Duties[0].Devices[1] = "/dev/drbd0"`, "/srv", "the path of a block device", "{a: b}"},
@@ -188,7 +190,7 @@ func fileWith(key, value string) string {
 			entry += ", units: nfs-server"
 		case "fence":
 			entry += ", units: nfs-server, exclusive: true"
-		case "routes", "rules":
+		case "routes", "rules", "scripts":
 			entry += ", vip: 10.0.0.100/24"
 		}
 		sets["alias"] = fmt.Sprintf("[%s, %s: %s}]", entry, inner, value)

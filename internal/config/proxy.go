@@ -37,10 +37,11 @@ type Proxy struct {
 	MaxConns       int           // more connections wait in the backlog
 	SendProxy      int           // version of the PROXY header for backends, 0 for none
 	// AcceptProxyFrom are the clients that must send a PROXY header first.
-	AcceptProxyFrom []netip.Prefix
-	Check           *expr.Script // nil: backends are not checked
-	CheckInterval   time.Duration
-	CheckTimeout    time.Duration
+	AcceptProxyFrom   []netip.Prefix
+	Check             *expr.Script // nil: backends are not checked
+	KeepalivedScripts bool         // the programs of Check run as under keepalived
+	CheckInterval     time.Duration
+	CheckTimeout      time.Duration
 }
 
 // ProxyAlias is a name of the table and the port on its nodes.
@@ -122,6 +123,8 @@ var proxyKeys = []key[Proxy]{
 		"Time between checks."},
 	{"check-timeout", of(func(p *Proxy) *time.Duration { return &p.CheckTimeout }, duration(minTime, maxTime)), "5", AtReload,
 		"A check that takes longer has failed."},
+	{"scripts", of(func(p *Proxy) *bool { return &p.KeepalivedScripts }, scriptManner).unless(func(p *Proxy) bool { return !p.KeepalivedScripts }), "murakumo", AtReload,
+		"`keepalived`: the programs of `check` start and end [as under keepalived](hooks.md#scripts-of-keepalived)."},
 }
 
 // proxyBackendKeys are the keys of a backend that is a mapping.
@@ -224,6 +227,9 @@ func (l *loader) checkProxy(listener tree.Value, given map[string]tree.Value, p 
 			ports = append(ports, int(b.Port))
 		}
 		l.blockedByMySQL(given["check"], p.Check, func(host string) bool { return host == "127.0.0.1" }, ports...)
+	}
+	if p.Check != nil {
+		p.Check.Keepalived = p.KeepalivedScripts
 	}
 	l.noteRoleChecks(given["check"], p.Check, false, p.Backends)
 	if p.UDP && (p.SendProxy != 0 || len(p.AcceptProxyFrom) > 0) {

@@ -30,6 +30,7 @@ func TestMistakesWithRanksAndStates(t *testing.T) {
 		"rank: 1, rank-checks: [null]":                           "expected a mapping",
 		"rank: 1, rank-checks: tcp_check 80":                     "expected a mapping",
 		"rank: 1, rank-checks: [" + strings.Repeat("{check: tcp_check 80, weight: 2}, ", maxRankChecks+1) + "]": "can have 32 rank checks",
+		"on-activate: notify, scripts: keepalived":                                                              "hosts depend on the end of a hook",
 		"on-fault: notify":                       "needs hook-style: vrrp",
 		"on-shutdown: notify, hook-style: plain": "needs hook-style: vrrp",
 		"hook-style: vrrp, exclusive: true":      "has to wait for the hooks",

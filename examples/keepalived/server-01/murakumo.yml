@@ -21,3 +21,4 @@ alias:
     on-fault: /etc/keepalived/notify INSTANCE web FAULT 150
     on-shutdown: /etc/keepalived/notify INSTANCE web STOP 150
     hook-style: vrrp
+    scripts: keepalived

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -37,9 +38,13 @@ func (s *Script) Eval(ctx context.Context, run func(ctx context.Context, c Call)
 		return errors.New("the script is empty")
 	}
 	e := &evaluation{ctx: ctx, run: run}
+	result := func(line int) (failure, timeout error) { return s.lines[line].eval(e) }
+	if s.Keepalived {
+		result = s.evalTogether(ctx, run)
+	}
 	var unknown error
-	for i, n := range s.lines {
-		failure, timeout := n.eval(e)
+	for i := range s.lines {
+		failure, timeout := result(i)
 		if timeout != nil {
 			return timeout
 		}
@@ -54,6 +59,26 @@ func (s *Script) Eval(ctx context.Context, run func(ctx context.Context, c Call)
 		}
 	}
 	return unknown
+}
+
+// evalTogether runs all lines at the same time, and returns a function that has their results. A
+// script that repairs a service must also run while another one fails.
+func (s *Script) evalTogether(ctx context.Context, run func(context.Context, Call) error) func(line int) (failure, timeout error) {
+	failures, timeouts := make([]error, len(s.lines)), make([]error, len(s.lines))
+	var all sync.WaitGroup
+	for i, n := range s.lines {
+		all.Go(func() { failures[i], timeouts[i] = n.eval(&evaluation{ctx: ctx, run: run}) })
+	}
+	all.Wait()
+	return func(line int) (failure, timeout error) { return failures[line], timeouts[line] }
+}
+
+// Equal reports whether two scripts test the same in the same way. They may be nil.
+func (s *Script) Equal(other *Script) bool {
+	if s == nil || other == nil {
+		return s == other
+	}
+	return s.Keepalived == other.Keepalived && s.String() == other.String()
 }
 
 func isOtherUnknown(err error) bool {

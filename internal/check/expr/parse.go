@@ -12,6 +12,9 @@ const maxDepth = 100
 // Script is a parsed script. The zero value is never true.
 type Script struct {
 	lines []node // all must be true
+	// Keepalived reports that it runs as the scripts of keepalived do: all lines at the same time,
+	// and its programs in that manner. The text of a script does not have this.
+	Keepalived bool
 }
 
 // Parse parses a script. The error is a *[ParseError] with all mistakes in names and

@@ -45,5 +45,8 @@
 // is checked before each run, or if a script could misread one of its arguments.
 //
 // At the timeout the process group gets SIGTERM, and SIGKILL one second later. The
-// runner neither kills nor waits for a process that left the group (setsid).
+// runner neither kills nor waits for a process that left the group (setsid). What a
+// hook leaves running may go on writing: see package process.
+//
+// [Hook].Keepalived has other rules: no timeout, and the umask and the locale of keepalived.
 package hook

@@ -23,6 +23,9 @@ type Hook struct {
 	Before func(context.Context) error
 	// Timeout is how long the hook may run.
 	Timeout time.Duration
+	// Keepalived runs it as keepalived runs a notify script: nothing kills it. After Timeout it
+	// counts as OK and continues in the background, beside the next hooks.
+	Keepalived bool
 	// Env are further environment variables.
 	Env []string
 }
@@ -59,6 +62,8 @@ type Result struct {
 	Outcome Outcome
 	Err     error         // why it failed or timed out
 	Elapsed time.Duration // how long it ran; 0 if it was not started
+	// Continues reports that its program still runs, see [Hook].Keepalived.
+	Continues bool
 }
 
 // Executor runs one hook to its end and returns nil if the hook succeeded. It

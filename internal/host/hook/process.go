@@ -7,25 +7,19 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
-	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"murakumo/internal/lib/process"
 	"murakumo/internal/lib/program"
 	"murakumo/internal/lib/terminal"
 )
 
-const (
-	// grace is the time between SIGTERM and SIGKILL. It is also how long output
-	// is still read after the hook has ended, if a child holds the pipe open.
-	grace = time.Second
-
-	// groupPoll is how often endGroup checks whether a process group has ended.
-	groupPoll = 10 * time.Millisecond
-)
+// grace is the time between SIGTERM and SIGKILL. It is also how long output
+// is still read after the hook has ended, if a child holds the pipe open.
+const grace = time.Second
 
 // processExecutor returns the Executor that runs real processes, as the package comment
 // describes.
@@ -38,7 +32,7 @@ func processExecutor(log *slog.Logger) Executor {
 		if h.Plain {
 			args = nil
 		}
-		return runProcess(ctx, log, process{
+		return runProcess(ctx, log, job{
 			command: h.Command,
 			args:    args,
 			env: append([]string{
@@ -49,7 +43,9 @@ func processExecutor(log *slog.Logger) Executor {
 				"MURAKUMO_REASON=" + string(h.Reason),
 				"MURAKUMO_TRANSITION=" + strconv.FormatUint(h.Number, 10),
 			}, h.Env...),
-			attrs: h.LogAttrs(),
+			attrs:         h.LogAttrs(),
+			survivesCrash: true,
+			keepalived:    h.Keepalived,
 		})
 	}
 }
@@ -62,7 +58,7 @@ func RunCommand(ctx context.Context, log *slog.Logger, name string, timeout time
 	attrs := []any{"hook", name}
 	logStart(log, command, attrs)
 	outcome, elapsed, err := runWithTimeout(ctx, timeout, func(ctx context.Context) error {
-		return runProcess(ctx, log, process{command: command, args: args, env: env, attrs: attrs})
+		return runProcess(ctx, log, job{command: command, args: args, env: env, attrs: attrs, survivesCrash: true})
 	})
 	logEnd(log, outcome, elapsed, err, attrs)
 }
@@ -71,7 +67,7 @@ func RunCommand(ctx context.Context, log *slog.Logger, name string, timeout time
 // nothing is logged. The error has its last words. Output returns at the latest 2 s after the end of ctx.
 func Output(ctx context.Context, env, command []string, args ...string) (string, error) {
 	var answer head
-	err := runProcess(ctx, slog.New(slog.DiscardHandler), process{command: command, args: args, env: env, answer: &answer})
+	err := runProcess(ctx, slog.New(slog.DiscardHandler), job{command: command, args: args, env: env, answer: &answer})
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
 	}
@@ -86,22 +82,28 @@ func (h *head) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// process is what runProcess starts.
-type process struct {
+// job is what runProcess starts.
+type job struct {
 	command []string // the configured argument vector
 	args    []string // appended to it
 	env     []string // added to PATH and LANG
 	attrs   []any    // of the log lines with its output
 	// answer gets the standard output, too; nil: nobody asked for it.
 	answer io.Writer
+	// survivesCrash and keepalived are options of [process.Command].
+	survivesCrash, keepalived bool
 }
 
 // runProcess starts the program and waits until it has ended, or until about two
 // times grace after ctx is done.
-func runProcess(ctx context.Context, log *slog.Logger, p process) error {
+func runProcess(ctx context.Context, log *slog.Logger, p job) error {
 	path, err := program.Find(p.command[0])
 	if err == nil {
 		err = program.CheckWrapped(path, p.command[1:])
+	}
+	argv := slices.Concat([]string{path}, p.command[1:], p.args)
+	if err == nil && p.keepalived {
+		err = program.CheckScripts(argv)
 	}
 	if err != nil {
 		return fmt.Errorf("refuse to run a hook: %w", err)
@@ -109,41 +111,19 @@ func runProcess(ctx context.Context, log *slog.Logger, p process) error {
 	out := &output{log: log, attrs: p.attrs}
 	stdout, stderr := out.stream("stdout", slog.LevelInfo), out.stream("stderr", slog.LevelError)
 
-	cmd := exec.CommandContext(ctx, path, append(p.command[1:len(p.command):len(p.command)], p.args...)...)
-	cmd.Dir = "/"
-	// Only what the configuration names from the daemon's own environment: a hook does
-	// the same under systemd, an init script or a shell.
-	cmd.Env = append([]string{"PATH=" + program.Path, "LANG=C"}, p.env...)
-	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd := process.Command{
+		Argv: argv, Env: p.env, Stdout: stdout, Stderr: stderr, OutputWait: grace, Grace: grace,
+		SurvivesCrash: p.survivesCrash, Continues: p.keepalived, Keepalived: p.keepalived,
+		LeftBehind: func(err error) { logLeftBehind(log, err, p.attrs) },
+	}
 	if p.answer != nil {
 		cmd.Stdout = io.MultiWriter(stdout, p.answer)
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.WaitDelay = grace
-	var termSent time.Time // set before Wait returns
-	cmd.Cancel = func() error {
-		termSent = time.Now()
-		return signalGroup(cmd.Process.Pid, syscall.SIGTERM)
-	}
-
-	if err = cmd.Start(); err != nil {
-		err = program.StartError(path, err)
-	} else {
-		err = cmd.Wait()
-		if !termSent.IsZero() {
-			endGroup(cmd.Process.Pid, termSent.Add(grace))
-		}
-	}
+	err = cmd.Run(ctx)
 	stdout.flush()
 	stderr.flush()
 	out.logOmitted()
 
-	if errors.Is(err, exec.ErrWaitDelay) {
-		// The hook succeeded, and a child of it, such as a daemon, still runs.
-		log.Warn("hook left a process running that holds its output open; further output is lost: "+
-			"redirect the output of background processes", p.attrs...)
-		return nil
-	}
 	if err != nil {
 		err = fmt.Errorf("run %s: %w", path, err)
 		// Most programs say at the end what went wrong.
@@ -153,6 +133,16 @@ func runProcess(ctx context.Context, log *slog.Logger, p process) error {
 		return err
 	}
 	return nil
+}
+
+// logLeftBehind logs that a process of a hook, such as a service, still has its output open.
+func logLeftBehind(log *slog.Logger, err error, attrs []any) {
+	if err != nil {
+		log.Warn("hook left a process running whose next output will fail: redirect the output of background processes",
+			slices.Concat(attrs, []any{"error", err})...)
+		return
+	}
+	log.Info("hook left a process running; its further output is discarded", attrs...)
 }
 
 // outputError is the failure of a process, with the last line of its output.
@@ -170,30 +160,4 @@ func withLastLine(whyKilled, ofProcess error) error {
 		return fmt.Errorf("%w; its last line: %s", whyKilled, output.line)
 	}
 	return whyKilled
-}
-
-// endGroup waits until a process group has ended and kills what is left at the
-// deadline. Its leader has ended, but the kernel does not reuse the group's id
-// while the group has members.
-func endGroup(pid int, deadline time.Time) {
-	poll := time.NewTicker(groupPoll)
-	defer poll.Stop()
-	for time.Now().Before(deadline) {
-		if errors.Is(signalGroup(pid, 0), os.ErrProcessDone) {
-			return
-		}
-		<-poll.C
-	}
-	// An error can only mean that the group has ended.
-	_ = signalGroup(pid, syscall.SIGKILL)
-}
-
-// signalGroup signals a process group. It returns os.ErrProcessDone if the group
-// is empty.
-func signalGroup(pid int, sig syscall.Signal) error {
-	err := syscall.Kill(-pid, sig)
-	if errors.Is(err, syscall.ESRCH) {
-		return os.ErrProcessDone
-	}
-	return err
 }

@@ -36,6 +36,8 @@ type Runner struct {
 	drained  chan struct{} // closed, and replaced, when open falls to 0
 	finished bool          // Run has returned
 	running  map[queueKey]runningHook
+
+	background sync.WaitGroup // watches the hooks that continue
 }
 
 type runningHook struct {
@@ -125,11 +127,12 @@ func (r *Runner) Drain(ctx context.Context) error {
 }
 
 // Run runs hooks until ctx is done. Then it stops the running ones with their
-// process groups, within 2 s, and ends all others as Failed. It returns nil and
+// process groups, except those of keepalived, within 2 s, and ends all others as Failed. It returns nil and
 // may be called once.
 func (r *Runner) Run(ctx context.Context) error {
 	queues := make(map[queueKey]queue)
 	var running sync.WaitGroup
+	defer r.background.Wait()
 	defer running.Wait()
 
 	stopping := false
@@ -149,13 +152,13 @@ func (r *Runner) Run(ctx context.Context) error {
 		}
 		if out.start != nil {
 			h := *out.start
-			ctx, kill := context.WithCancelCause(ctx)
+			hookCtx, kill := context.WithCancelCause(ctx)
 			r.mu.Lock()
 			r.running[key] = runningHook{h.Status, time.Now(), kill}
 			r.mu.Unlock()
 			running.Go(func() {
 				defer kill(nil)
-				result := r.execute(ctx, h)
+				result := r.execute(ctx, hookCtx, h)
 				r.mu.Lock()
 				delete(r.running, key)
 				r.events = append(r.events, queueEvent{key, event{ended: &result}})
@@ -184,8 +187,8 @@ func (r *Runner) Run(ctx context.Context) error {
 	}
 }
 
-// execute runs one hook to its end.
-func (r *Runner) execute(ctx context.Context, h Hook) Result {
+// execute runs one hook to its end. runCtx is the context of Run, and Kill also ends ctx.
+func (r *Runner) execute(runCtx, ctx context.Context, h Hook) Result {
 	if h.Before != nil {
 		if err := h.Before(ctx); err != nil {
 			h.Command = nil // it has not run
@@ -196,13 +199,16 @@ func (r *Runner) execute(ctx context.Context, h Hook) Result {
 		return Result{Hook: h, Outcome: OK}
 	}
 	logStart(r.opts.Log, h.Command, h.LogAttrs())
+	if h.Keepalived {
+		return r.executeUnlimited(runCtx, h)
+	}
 	outcome, elapsed, err := runWithTimeout(ctx, h.Timeout, func(ctx context.Context) error { return r.opts.Exec(ctx, h) })
 	return Result{Hook: h, Outcome: outcome, Err: err, Elapsed: elapsed}
 }
 
 // record logs and reports the end of a hook. Drain waits for this.
 func (r *Runner) record(result Result) {
-	if len(result.Hook.Command) > 0 {
+	if len(result.Hook.Command) > 0 && !result.Continues {
 		logEnd(r.opts.Log, result.Outcome, result.Elapsed, result.Err, result.Hook.LogAttrs())
 	}
 	r.opts.Ended(result)

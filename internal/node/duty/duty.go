@@ -214,10 +214,23 @@ func (x *Duty) enqueue(t failover.Transition) {
 
 func (x *Duty) enqueueCommand(t failover.Transition, command config.Command) {
 	cfg := x.cfg.Load()
+	timeout := x.Config().HookTimeoutOf(cfg)
+	if cfg.KeepalivedScripts {
+		timeout = headStart(cfg, t)
+	}
 	x.Hooks.Enqueue(hook.Hook{
 		Transition: t, Before: x.units.work(t), Command: command, Plain: cfg.HookStyle != config.StyleMurakumo,
-		Timeout: x.Config().HookTimeoutOf(cfg), Env: slices.Concat(x.Config().Environment(), x.Leases.Env(x.name), x.rankEnv()),
+		Timeout: timeout, Keepalived: cfg.KeepalivedScripts, Env: slices.Concat(x.Config().Environment(), x.Leases.Env(x.name), x.rankEnv()),
 	})
+}
+
+// headStart returns how long a script of keepalived may delay the next one. keepalived waits for none, but it stays a
+// backup for takeover-after at least, and this node can take over at once. A script that stops a service gets that time.
+func headStart(cfg *config.Duty, t failover.Transition) time.Duration {
+	if t.Status == catalog.DutyActive.String() || t.Reason == failover.ReasonShutdown {
+		return time.Second
+	}
+	return max(time.Second, cfg.TakeoverAfter)
 }
 
 func (x *Duty) StopHook() {

@@ -69,7 +69,7 @@ func (x *Duty) runRankChecks(ctx context.Context) error {
 }
 
 func sameRankCheck(a, b config.RankCheck) bool {
-	return a.Rule == b.Rule && a.Script.String() == b.Script.String()
+	return a.Rule == b.Rule && a.Script.Equal(b.Script)
 }
 
 func (x *Duty) rankDriver(i int, c config.RankCheck) *failover.HealthDriver {

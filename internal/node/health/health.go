@@ -140,13 +140,7 @@ func (c *Checks) EndUnused() {
 
 // sameProbe reports whether two checks test the same, whatever they do with the results.
 func sameProbe(a, b config.HealthCheck) bool {
-	text := func(h config.HealthCheck) string {
-		if h.Script == nil {
-			return ""
-		}
-		return h.Script.String()
-	}
-	if text(a) != text(b) {
+	if !a.Script.Equal(b.Script) {
 		return false
 	}
 	for _, h := range []*config.HealthCheck{&a, &b} {

@@ -49,6 +49,7 @@ func (t *translator) balancer(w *writer, servers []*Statement) {
 			written[l.name(listen)] = true
 			t.checkPort(s, l, listen)
 			l.write(w, listen)
+			t.writeManner(w, "    ", false, l.check)
 		}
 	}
 }

@@ -137,12 +137,12 @@ func (t *translator) checkerText(c checker) (text string, known bool) {
 			t.leave(c.Statement, "has no misc_path, so it is left out")
 			break
 		}
-		script := t.command(line.arg(1), c.find("user"), 1)
+		script := t.command(line, c.find("user"), 1)
 		t.examine(line, script, byCheck)
 		if c.balanced {
 			script = forBackends(script, c.server.at.Addr().String())
 		}
-		text = wordsOf(t.argv(script))
+		text = t.scriptCheck(script)
 	default:
 		return "", false
 	}

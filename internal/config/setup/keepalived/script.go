@@ -2,7 +2,6 @@ package keepalived
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,17 +13,17 @@ import (
 type command struct {
 	argv        []string
 	user, group string
+	umask       string // "": the default of keepalived
 }
 
-// changesUser reports whether a command runs as another user than that of the daemon.
-func (c command) changesUser() bool { return c.user != "" && c.user != "root" && c.group != "" }
+// changesUser reports whether a command runs as another user or group than the daemon.
+func (c command) changesUser() bool {
+	return c.group != "" && (c.user != "root" || c.group != "root")
+}
 
-// onlyBash matches what other shells take for something else: with &>, they run the command in the background, and it succeeds.
-var onlyBash = regexp.MustCompile(`/dev/(tcp|udp)/|&>|\[\[|<<<`)
-
-// command reads the text of a script. keepalived runs it as the user that a statement has from the
+// command reads the script of a statement. keepalived runs it as the user that another statement has from the
 // word at on, or else as script_user.
-func (t *translator) command(text string, user *Statement, at int) command {
+func (t *translator) command(s, user *Statement, at int) command {
 	if user.peek(at) == "" {
 		user, at = t.global.find("script_user"), 1
 	}
@@ -37,18 +36,24 @@ func (t *translator) command(text string, user *Statement, at int) command {
 			t.block(user, "this host has no user %s, and the script would run as root: create the user, or name another one", c.user)
 		}
 	}
-	c.argv = t.words(text)
+	s.arg(1)
+	c.argv, c.umask = t.words(s.scriptText()), t.umask()
+	if c.argv == nil {
+		t.block(s, "has a quote or a backslash without an end, or no program, so keepalived runs nothing: correct it, or remove it")
+		c.argv = []string{t.path("false")}
+	}
 	return c
 }
 
-// words returns the program and the arguments for the text of a script.
+// words returns the program and the arguments for the text of a script, nil if it has none. A script without #! stays refused:
+// some builds of keepalived pass it to a shell, and others, such as Debian's, run nothing and count that as a success.
 func (t *translator) words(text string) []string {
-	argv, simple := split(text)
+	argv := split(text)
 	switch {
-	case onlyBash.MatchString(text):
-		return []string{t.path("bash"), "-c", text}
-	case !simple || len(argv) == 0:
-		return []string{"/bin/sh", "-c", text}
+	case len(argv) == 0 || argv[0] == "":
+		return nil
+	case strings.HasPrefix(argv[0], "</"): // keepalived lets a shell open the file; only bash knows /dev/tcp
+		return []string{t.path("bash"), "-c", "<" + quoted(argv[0][1:])}
 	}
 	argv[0] = t.path(argv[0])
 	return argv
@@ -65,12 +70,15 @@ func (t *translator) path(program string) string {
 	return "/usr/bin/" + strings.TrimPrefix(program, "./") // the check of the configuration reports that it is missing
 }
 
-// argv returns the command with its user.
+// argv returns the command with its user and its umask.
 func (t *translator) argv(c command) []string {
+	if c.umask != "" {
+		c.argv = append([]string{"/bin/sh", "-c", "umask " + c.umask + `; exec "$@"`, "sh"}, c.argv...)
+	}
 	if !c.changesUser() {
 		return c.argv
 	}
-	return append([]string{t.path("setpriv"), "--reuid=" + c.user, "--regid=" + c.group, "--init-groups"}, c.argv...)
+	return append([]string{t.path("setpriv"), "--reuid=" + c.user, "--regid=" + c.group, "--clear-groups"}, c.argv...)
 }
 
 // mentions returns where the scripts of a command deal with keepalived. It remarks on those that it cannot read.
@@ -104,42 +112,12 @@ func (t *translator) stopsKeepalived(s *Statement) bool {
 	if s.peek(1) == "" {
 		return false
 	}
-	_, stops := program.First(t.mentions(s, command{argv: t.words(s.peek(1))}), program.Stops)
+	argv := t.words(s.scriptText())
+	if argv == nil {
+		return false
+	}
+	_, stops := program.First(t.mentions(s, command{argv: argv}), program.Stops)
 	return stops
-}
-
-// split splits a command at blanks, except within quotes. It is not simple if it needs a shell: keepalived 1 had one.
-func split(text string) (argv []string, simple bool) {
-	var word strings.Builder
-	quote, begun := rune(0), false
-	for _, c := range text {
-		switch {
-		case quote != 0 && c == quote:
-			quote = 0
-		case quote != 0:
-			word.WriteRune(c)
-		case c == '\'' || c == '"':
-			quote, begun = c, true
-		case c == ' ' || c == '\t':
-			if begun {
-				argv = append(argv, word.String())
-			}
-			word.Reset()
-			begun = false
-		case strings.ContainsRune("|&;<>()`\n", c):
-			return nil, false
-		default:
-			word.WriteRune(c)
-			begun = true
-		}
-	}
-	if quote != 0 {
-		return nil, false
-	}
-	if begun {
-		argv = append(argv, word.String())
-	}
-	return argv, true
 }
 
 // states are those of keepalived, each with its script and the hook that replaces it.
@@ -172,7 +150,7 @@ func (t *translator) hooks(a *alias, s *Statement, kind, priority string) {
 		return nil
 	}
 	script := func(b *Statement) command {
-		c := t.command(b.arg(1), b, 2)
+		c := t.command(b, b, 2)
 		t.examine(b, c, byCheck)
 		return c
 	}
@@ -187,12 +165,8 @@ func (t *translator) hooks(a *alias, s *Statement, kind, priority string) {
 	if b := first("notify"); b != nil {
 		general := script(b)
 		for _, state := range states {
-			c, more := general, []string{kind, s.peek(1), state.name, priority}
-			if len(c.argv) > 2 && c.argv[1] == "-c" {
-				c.argv = []string{c.argv[0], "-c", c.argv[2] + " " + forShell(more)}
-			} else {
-				c.argv = slices.Concat(c.argv, more)
-			}
+			c := general
+			c.argv = slices.Concat(c.argv, []string{kind, s.peek(1), state.name, priority})
 			a.scripts[state.hook] = append(a.scripts[state.hook], c)
 		}
 	}

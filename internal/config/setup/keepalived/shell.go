@@ -17,7 +17,7 @@ func (t *translator) examineSafety(s *Statement, c command) {
 		all = append(all, commandsIn(c.argv[2])...)
 	}
 	for _, argv := range all {
-		c.argv = argv
+		c.argv, c.umask = argv, ""
 		if err := t.host.Examine(t.argv(c)); err != nil {
 			t.block(s, "%v", err)
 			return
@@ -36,9 +36,9 @@ var (
 func commandsIn(text string) (all [][]string) {
 	for _, part := range shellCommand.FindAllString(text, -1) {
 		part = beforeProgram.ReplaceAllString(part, "")
-		argv, simple := split(part)
-		if i := strings.IndexAny(part, "<>"); !simple && i >= 0 {
-			argv, _ = split(part[:i])
+		argv := split(part)
+		if i := strings.IndexAny(part, "<>"); i >= 0 && split(part[:i]) != nil {
+			argv = split(part[:i])
 		}
 		if len(argv) > 0 && strings.HasPrefix(argv[0], "/") && !strings.ContainsAny(argv[0], "$*?") {
 			all = append(all, argv)
@@ -47,12 +47,12 @@ func commandsIn(text string) (all [][]string) {
 	return all
 }
 
-// inOneShell returns a command that runs others one after the other. Their files stay words of it, and reach the shell as parameters.
+// inOneShell returns a command that runs others at the same time. Their files stay words of it, and reach the shell as parameters.
 // A command can have only one user for that check. So among those of several users, only the files that root runs do.
 func (t *translator) inOneShell(all []command) command {
 	shell := all[0]
 	if slices.ContainsFunc(all, func(c command) bool { return c.user != shell.user || c.group != shell.group }) {
-		shell = command{}
+		shell = command{umask: shell.umask}
 	}
 	var lines, files []string
 	for _, c := range all {
@@ -71,6 +71,16 @@ func (t *translator) inOneShell(all []command) command {
 		}
 		lines = append(lines, strings.Join(line, " "))
 	}
-	shell.argv = append([]string{"/bin/sh", "-c", strings.Join(lines, "; "), "sh"}, files...)
+	shell.argv = append([]string{"/bin/sh", "-c", together(lines), "sh"}, files...)
 	return shell
+}
+
+// together returns a text for a shell that starts commands at once, as keepalived does, and waits for all. It is a pipeline whose
+// pipes nothing uses: after &, a command and the services that it starts would ignore SIGINT.
+func together(commands []string) string {
+	if len(commands) == 1 {
+		return "exec " + commands[0]
+	}
+	const ownStreams = " </dev/null >&3 3>&-"
+	return "exec 3>&1; " + strings.Join(commands, ownStreams+" | ") + ownStreams
 }

@@ -22,12 +22,12 @@ func TestUnsafeScripts(t *testing.T) {
 		return nil
 	}
 	for text, blocked := range map[string]bool{
-		"notify /home/bob/n":                             true,
-		"notify_master /home/bob/n\nnotify /bin/true":    true,
-		`notify_master "/home/bob/n up >/dev/null 2>&1"`: true,
-		`notify_master "true && A=1 exec /home/bob/n"`:   true,
-		`notify_master "echo 'a; /home/bob/n' | logger"`: false,
-		"notify /home/bob/n nobody":                      false,
+		"notify /home/bob/n":                                     true,
+		"notify_master /home/bob/n\nnotify /bin/true":            true,
+		`notify_master "sh -c '/home/bob/n up >/dev/null 2>&1'"`: true,
+		`notify_master "sh -c 'true && A=1 exec /home/bob/n'"`:   true,
+		`notify_master "echo 'a; /home/bob/n' | logger"`:         false,
+		"notify /home/bob/n nobody":                              false,
 	} {
 		if tr := translateText(weighted(text), host); tr.Blocked() != blocked {
 			t.Errorf("%s: got %v", text, tr.Remarks)
@@ -37,12 +37,13 @@ func TestUnsafeScripts(t *testing.T) {
 
 // The scripts of a hook stay words of it, where the daemon examines them.
 func TestScriptsStayWords(t *testing.T) {
-	const rest, asNobody = ` INSTANCE i MASTER "$MURAKUMO_RANK"`, "/usr/bin/setpriv --reuid=nobody --regid=nogroup --init-groups"
+	const rest, asNobody = ` INSTANCE i MASTER "$MURAKUMO_RANK"`, "/usr/bin/setpriv --reuid=nobody --regid=nogroup --clear-groups"
+	const both, apart = "exec 3>&1; ", " </dev/null >&3 3>&-"
 	for text, want := range map[string][]string{
-		"notify /n":                          {"/bin/sh", "-c", `"${1}"` + rest, "sh", "/n"},
-		"notify /n nobody":                   append(strings.Fields(asNobody), "/bin/sh", "-c", `"${1}"`+rest, "sh", "/n"),
-		"notify_master /m\nnotify /n":        {"/bin/sh", "-c", `"${1}"; "${2}"` + rest, "sh", "/m", "/n"},
-		"notify_master /m nobody\nnotify /n": {"/bin/sh", "-c", asNobody + ` /m; "${1}"` + rest, "sh", "/n"},
+		"notify /n":                          {"/bin/sh", "-c", `exec "${1}"` + rest, "sh", "/n"},
+		"notify /n nobody":                   append(strings.Fields(asNobody), "/bin/sh", "-c", `exec "${1}"`+rest, "sh", "/n"),
+		"notify_master /m\nnotify /n":        {"/bin/sh", "-c", both + `"${1}"` + apart + ` | "${2}"` + rest + apart, "sh", "/m", "/n"},
+		"notify_master /m nobody\nnotify /n": {"/bin/sh", "-c", both + asNobody + " /m" + apart + ` | "${1}"` + rest + apart, "sh", "/n"},
 	} {
 		cfg, err := parse(translateText(weighted(text), testHost))
 		if err != nil {

@@ -11,6 +11,7 @@ type Statement struct {
 	Block    []*Statement
 	At       Place
 	hasBlock bool
+	line     string // as it was read, for scriptText
 
 	used []bool // for each word: it is translated
 	// explained reports that a remark stands for all that is not used of the statement and its block.

@@ -56,7 +56,7 @@ func (b *builder) add(line string, at Place) {
 	var words []string
 	end := func() {
 		if len(words) > 0 {
-			b.last = &Statement{Words: words, At: at}
+			b.last = &Statement{Words: words, At: at, line: line}
 			in := b.block()
 			in.Block = append(in.Block, b.last)
 			words = nil

@@ -125,7 +125,7 @@ var openPort = regexp.MustCompile(`^\s*(?:exec\s+\d*<>|<|:\s*<|echo\s*>|cat\s*<)
 // script reads a vrrp_script.
 func (t *translator) script(s *Statement, c *check) {
 	line := s.find("script")
-	text := strings.Join(line.from(1), " ")
+	text := line.arg(1)
 	if strings.TrimSpace(text) == "" {
 		t.leave(s, "has no script, so it is left out")
 		return
@@ -140,9 +140,9 @@ func (t *translator) script(s *Statement, c *check) {
 		}
 		return
 	}
-	cmd := t.command(text, s.find("user"), 1)
+	cmd := t.command(line, s.find("user"), 1)
 	t.examine(line, cmd, "let it end with exit 1 there, which moves the address")
-	c.text = wordsOf(t.argv(cmd))
+	c.text = t.scriptCheck(cmd)
 }
 
 // process reads a vrrp_track_process.

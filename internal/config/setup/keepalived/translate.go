@@ -37,6 +37,8 @@ type Translation struct {
 	VIPs      []netip.Addr
 	Remarks   []Remark // what is not translated, or needs a look
 	Unneeded  []string // the short form of remarks: statements without a meaning here
+	// ScriptDifferences are what the scripts of the file can notice, each to follow the word "scripts".
+	ScriptDifferences []string
 }
 
 // Blocked reports whether a remark prevents the change-over.
@@ -54,6 +56,8 @@ type translator struct {
 	names   map[string]bool       // of aliases, in lower case
 	tracked map[*Statement]bool   // the scripts, files and processes that an alias uses
 	mails   *Statement            // an smtp_alert that is on, nil if there is none
+
+	scriptChecks []string // the checks that run a script of the file
 }
 
 // Translate returns the configuration that replaces the statements.

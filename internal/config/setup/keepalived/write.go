@@ -83,6 +83,7 @@ func (t *translator) aliases(w *writer, all []*alias) {
 		if len(a.scripts) > 0 {
 			w.field(pad, "hook-style", tree.PlainText("vrrp"), "")
 		}
+		t.writeManner(w, pad, len(a.scripts) > 0, slices.Concat(a.checks, a.ranking)...)
 		if len(vips)+len(a.scripts["on-activate"])+len(a.scripts["on-inactivate"]) == 0 {
 			w.field(pad, "dns", tree.PlainText("active"), "")
 		}
