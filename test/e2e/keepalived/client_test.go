@@ -81,16 +81,15 @@ func (l *lab) dial(to string) (c net.Conn, err error) {
 // request returns the first line of the response to a request, or what happens in its place.
 func request(c net.Conn, text string) string {
 	c.SetDeadline(time.Now().Add(20 * time.Second))
-	c.Write([]byte(text)) // the next call has its error
+	if _, err := c.Write([]byte(text)); err != nil {
+		return failure(err)
+	}
 	line, err := bufio.NewReader(c).ReadString('\n')
 	if err != nil {
 		return failure(err)
 	}
 	return "an answer: " + strings.TrimSpace(line)
 }
-
-// noAnswer is what a client gets that has to wait.
-const noAnswer = "no answer"
 
 func failure(err error) string {
 	switch {
@@ -99,7 +98,7 @@ func failure(err error) string {
 	case errors.Is(err, unix.ECONNRESET), errors.Is(err, unix.EPIPE):
 		return "a reset"
 	}
-	return noAnswer
+	return "no answer"
 }
 
 // ask returns what a new client gets.

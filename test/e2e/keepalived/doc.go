@@ -30,8 +30,9 @@
 // A line that begins with "keepalived:" or "murakumo:" is true of that program only. Such a difference needs a remark, and a
 // remark needs a difference, unless it says "as in keepalived". How long something takes is no difference.
 //
-// -update records what both programs do, -programs FOLDER tries another build, and -stories FOLDER plays the files *.txt there. The
-// sandbox has to see these folders. A virtual IP has to be like 10.0.x.1xx or fd00::1xx.
+// -update records what both programs do, -programs FOLDER tries another build, and -stories FOLDER plays the files *.txt there, whose
+// virtual IPs have to be like 10.0.x.1xx or fd00::1xx. The sandbox reads folders in /var/cache/murakumo-e2e, and can also write to
+// those in bin, which git ignores.
 //
 //	test/sandbox/run env MURAKUMO_SOAK=true go test ./test/e2e/keepalived -run TestStories/weight -update
 package keepalived
