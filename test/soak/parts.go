@@ -31,13 +31,14 @@ var (
 	failoverTests = words("TestCloud TestRouted TestNoFalseFailover TestPowerReturns")
 	leaseTests    = words("TestExclusive TestExclusiveArbiter TestExclusiveCost TestExclusiveDatabase")
 	followTests   = words("TestFollowPatroni TestFollowPatroniWithoutServer TestFollowSentinel TestFollowGalera TestFollowGroupReplication")
+	diskTests     = words("TestDisks TestRandomDisks")
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases TestTooOldRelease")
 	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestDatabaseKey TestPatroni TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
 		TestLongCopy TestOldCopies TestPrimaryOnFullDisk TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestPostgresAccess TestPostgresLocked TestPostgresLostDuringLock
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestFullForClients TestStatusOfDatabase TestCloudPostgres TestServerUnits TestServerEndings`)
-	namedTests = slices.Concat(followTests, originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults TestKubernetes"))
+	namedTests = slices.Concat(diskTests, followTests, originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults TestKubernetes"))
 )
 
 // parts has the parts in the order in which make soak runs them. CONTRIBUTING.md says which of them a change concerns.
@@ -114,6 +115,13 @@ var parts = []part{
 	{
 		name: "random", summary: "overlapping random faults of four clusters without a database, for 8 minutes, with clients as the judge",
 		steps: []step{{packages: words("./test/e2e/judge")}, {packages: e2e, only: words("TestRandomFaults"), flags: words("-v -clusters 4 -minutes 8")}},
+	},
+	{
+		name: "disks", summary: "a disk that two hosts can mount: mounts that linger, stops that fail, and 100 random faults, with the kernel as the judge",
+		steps: []step{
+			{packages: e2e, only: words("TestDisks"), flags: words("-parallel 6")},
+			{packages: e2e, only: words("TestRandomDisks"), flags: words("-v -parallel 5 -clusters 5 -faults 100")},
+		},
 	},
 	{
 		name: "hosts", summary: "all other tests with real hosts and no database, with strict time limits; a night of incidents under the race detector",

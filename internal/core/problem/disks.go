@@ -4,7 +4,7 @@ package problem
 
 var (
 	LeaseKept = Define[OfAlias](Row{
-		Code: "lease-kept", Kind: KindService, Severity: Critical,
+		Code: "lease-kept", Kind: KindService, Severity: Critical, Effect: Blocks, Spread: Shared, Explains: []Code{NoLease.Code},
 		Title: "{host} keeps the lease of {alias}, so no other host takes over", Reason: "a unit did not stop, and there is no fence",
 		Remedy: "End what keeps the unit from stopping, or reboot that host. Do not stop only its daemon: the next host would start beside the unit.",
 	})

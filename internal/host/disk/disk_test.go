@@ -1,8 +1,36 @@
 package disk
 
-import "testing"
+import (
+	"errors"
+	"testing"
 
-// Real devices are in TestDisks of test/e2e.
+	"murakumo/internal/testkit/needs"
+	"murakumo/test/e2e/container"
+)
+
+func TestRealDevice(t *testing.T) {
+	needs.Long(t)
+	host := container.Start(t, "server-01")
+	host.AddDisk(t, "shared")
+	var devices Devices
+	for _, step := range []struct {
+		script string
+		want   error
+	}{
+		{"mount /dev/shared /srv", ErrBusy},
+		{"mount --bind /srv /mnt; umount /srv", ErrBusy},
+		{"umount /mnt", nil},
+		{"mount /dev/shared /srv; systemd-run -p Type=exec -p WorkingDirectory=/srv --unit shell sleep infinity; umount --lazy /srv", ErrBusy},
+		{"systemctl stop shell", nil},
+	} {
+		if out, err := host.Command("sh", "-ec", step.script).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", step.script, err, out)
+		}
+		if err := devices.ProveFree(t.Context(), host.Path("/dev/shared")); !errors.Is(err, step.want) {
+			t.Errorf("after %s: %v, want %v", step.script, err, step.want)
+		}
+	}
+}
 
 func TestPathOf(t *testing.T) {
 	for source, want := range map[string]string{

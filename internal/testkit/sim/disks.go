@@ -16,6 +16,8 @@ import (
 type Disk struct {
 	// Lingers makes it busy without a unit, as after a lazy unmount. With Hangs, it does not answer.
 	Lingers, Hangs bool
+	// IsMounted reports that a script has mounted it.
+	IsMounted bool
 	// Absent makes it no device.
 	Absent bool
 }
@@ -68,8 +70,9 @@ func (s fakeSystemd) Mounted(context.Context) (mounts []systemd.Mount, _ error) 
 	return mounts, nil
 }
 
-// ResetFailed does nothing: the commands of fake units do not fail.
-func (fakeSystemd) ResetFailed(context.Context, string) {}
+func (s fakeSystemd) ResetFailed(_ context.Context, name string) {
+	s.host.EditUnit(name, func(u *Unit) { u.StopCommandFails = false })
+}
 
 type fakeDisks struct{ fakeSystemd }
 
@@ -86,6 +89,13 @@ func (f fakeDisks) Mounted() (paths []string, _ error) {
 	mounts, err := f.fakeSystemd.Mounted(context.Background())
 	for _, m := range mounts {
 		paths = append(paths, m.Source)
+	}
+	f.host.mu.Lock()
+	defer f.host.mu.Unlock()
+	for path, d := range f.host.machine.disks {
+		if d.IsMounted {
+			paths = append(paths, path)
+		}
 	}
 	return paths, err
 }

@@ -46,6 +46,8 @@ func listedDevice(h *sim.Host) {
 	h.Edit(func(cfg *config.Config) { cfg.Duties[0].Devices = []string{device} })
 }
 
+func script(h *sim.Host) { h.EditUnit("mount", func(u *sim.Unit) { u.Mounts = device }) }
+
 func lingers(h *sim.Host, does bool) { h.EditDisk(device, func(d *sim.Disk) { d.Lingers = does }) }
 
 // TestBusyDeviceResets: the proof comes before the earlier units stop, and the next daemon knows the device, too.
@@ -89,8 +91,9 @@ func TestSilentDeviceResets(t *testing.T) {
 // TestSoundHostIsNotReset has devices that are busy after a clean stop.
 func TestSoundHostIsNotReset(t *testing.T) {
 	for name, prepare := range map[string]func(*sim.Host){
-		"a pulled-in mount": pulledInMount,
-		"two listed mounts": func(h *sim.Host) { listedMount(h); mounts(h, "disk") },
+		"a pulled-in mount":                         pulledInMount,
+		"a device that has appeared during a start": script,
+		"two listed mounts":                         func(h *sim.Host) { listedMount(h); mounts(h, "disk") },
 		"the device of the root": func(h *sim.Host) {
 			listedMount(h)
 			h.EditUnit("-.mount", func(u *sim.Unit) { u.Source, u.State, u.Enabled = device, systemd.Running, true })
@@ -109,6 +112,53 @@ func TestSoundHostIsNotReset(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestHalfStartResets: systemd runs no ExecStop for a script that has mounted a device, and then failed.
+func TestHalfStartResets(t *testing.T) {
+	withDisk(t, true, script, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].EditUnit("mount", func(u *sim.Unit) { u.StartFails, u.HasFailed = "ExecStart exited with status 1", true })
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT MOVED")
+		time.Sleep(time.Minute)
+		wantResets(t, c, 0, 1, 0)
+		return c.Hosts[0]
+	})
+}
+
+// TestFailedStopCommand: only a device can prove that such a stop has done its work.
+func TestFailedStopCommand(t *testing.T) {
+	for name, story := range map[string]struct {
+		prepare func(*sim.Host)
+		resets  int
+	}{
+		"no device":     {func(*sim.Host) {}, 1},
+		"a busy device": {script, 1},
+		"a free device": {listedDevice, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDisk(t, true, story.prepare, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopCommandFails = true })
+				c.Hosts[0].Break()
+				time.Sleep(time.Minute)
+				wantResets(t, c, story.resets, 0, 0)
+				return c.Hosts[1]
+			})
+		})
+	}
+}
+
+// TestAddedMountIsProved: a reload adds a mount that is mounted already, so no start has noted its device.
+func TestAddedMountIsProved(t *testing.T) {
+	withDisk(t, true, func(*sim.Host) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[0]
+		h.EditUnit("srv.mount", func(u *sim.Unit) { u.Source, u.State = device, systemd.Running })
+		h.Edit(func(cfg *config.Config) { cfg.Duties[0].Units = append([]string{"srv.mount"}, sim.Units...) })
+		rereads["reload"](t, h)
+		lingers(h, true)
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT STOPPED", "/dev/shared is not proved to be free")
+		wantResets(t, c, 1, 0, 0)
+		return c.Hosts[1]
+	})
 }
 
 // TestDeviceIsBusyForAMoment: the kernel releases a file system after its unmount.

@@ -42,6 +42,10 @@ type Unit struct {
 	// Source is the device that it mounts. PullsIn has the units that start with it.
 	Source  string
 	PullsIn []string
+	// Mounts is a device that its start mounts as a script does, also if the start fails. No stop frees it.
+	Mounts string
+	// With StopCommandFails, its stop is not proved until the failure is reset.
+	StopCommandFails bool
 	// WaitsFor is what its start waits for while it is Queued.
 	WaitsFor string
 	// LastLine is what the journal has of each failed run, and JournalTakes how long it needs for that.
@@ -235,6 +239,9 @@ func (s fakeSystemd) Start(ctx context.Context, name string) error {
 			return err
 		}
 	}
+	if device := s.host.unitNow(name).Mounts; device != "" {
+		s.host.EditDisk(device, func(d *Disk) { d.IsMounted = true })
+	}
 	return s.job(ctx, name, "starts", systemd.Running, func(u Unit) (time.Duration, string) { return u.StartTakes, u.StartFails })
 }
 
@@ -242,6 +249,9 @@ func (s fakeSystemd) Stop(ctx context.Context, name string) error {
 	err := s.job(ctx, name, "stops", systemd.Stopped, func(u Unit) (time.Duration, string) { return u.StopTakes, u.StopFails })
 	if errors.Is(err, errDaemonDead) {
 		return nil // its goroutines would try again, and a kill waits for them
+	}
+	if err == nil && s.host.unitNow(name).StopCommandFails {
+		return systemd.StopCommandError{Unit: name, Reason: "ExecStop exited with status 1"}
 	}
 	return err
 }

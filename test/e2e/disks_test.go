@@ -1,0 +1,93 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/testkit/needs"
+)
+
+const (
+	nginxDropIn = "nginx.service.d/disk.conf"
+	diskScript  = "[Service]\nType=oneshot\nRemainAfterExit=yes\n" +
+		"ExecStart=sh -ec 'mountpoint -q /srv || mount /dev/shared /srv; test ! -e /run/fail-start'\n" +
+		"ExecStop=sh -ec 'umount /srv; test ! -e /run/fail-stop'"
+	// failingStopPost makes the stop of nginx fail while a file exists.
+	failingStopPost = "[Service]\nExecStopPost=test ! -e /run/fail-stop\n"
+)
+
+// TestDisksOfSoundHost moves a service whose units also use file systems that each host has, and that stay busy.
+func TestDisksOfSoundHost(t *testing.T) {
+	parallel(t)
+	l := newDiskLab(t, diskSetup{
+		keys: "units: [mnt-again.mount, mnt-bound.mount, nginx], fence: watchdog",
+		units: map[string]string{
+			"srv.mount":       srvMount,
+			"data.mount":      "[Mount]\nWhat=/dev/local\nWhere=/data\n[Install]\nWantedBy=local-fs.target",
+			"mnt-again.mount": "[Mount]\nWhat=/dev/local\nWhere=/mnt/again",
+			"mnt-bound.mount": "[Mount]\nWhat=/data\nWhere=/mnt/bound\nOptions=bind",
+			nginxDropIn:       failingStopPost + "PrivateTmp=yes\n[Unit]\nRequiresMountsFor=/srv /data",
+		},
+		prepare: func(t *testing.T, h *diskHost) {
+			h.AddDisk(t, "local")
+			h.shell(t, "systemctl enable --now data.mount; touch /run/fail-stop")
+		},
+	})
+	l.active.shell(t, "systemd-run -p Type=exec -p PrivateTmp=yes sleep infinity")
+	l.movesCleanly(t)
+	l.standby.shell(t, "mountpoint /data")
+}
+
+// TestDisks has the ways in which a file system outlives its unit.
+func TestDisks(t *testing.T) {
+	needs.OnlySoak(t)
+	parallel(t)
+	story := func(name, keys string, units map[string]string, play func(*testing.T, *diskLab)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, newDiskLab(t, diskSetup{keys: keys, units: units}))
+		})
+	}
+	story("a listed mount", "units: [srv.mount, nginx], fence: watchdog", map[string]string{"srv.mount": srvMount}, func(t *testing.T, l *diskLab) {
+		l.active.shell(t, bindMount)
+		l.movesByReset(t, "/dev/shared is not proved to be free: it is in use by the mount at /mnt/www")
+	})
+	pulledIn := map[string]string{"srv.mount": srvMount, nginxDropIn: "[Unit]\nRequiresMountsFor=/srv"}
+	story("a pulled-in mount", "units: nginx, fence: watchdog", pulledIn, func(t *testing.T, l *diskLab) {
+		l.active.shell(t, "systemctl restart murakumo; "+ownNamespace)
+		l.settle(t)
+		l.movesByReset(t, "it is in use by another mount namespace")
+	})
+	byServer := map[string]string{nginxDropIn: "[Service]\nExecStartPre=mount /dev/shared /srv\nExecStopPost=umount /srv"}
+	story("a server mounts", "units: nginx, fence: watchdog", byServer, func(t *testing.T, l *diskLab) {
+		l.movesCleanly(t)
+		l.active.shell(t, shellOnDisk)
+		l.movesByReset(t, "it is in use by the mount at /srv")
+	})
+	script := map[string]string{"disk.service": diskScript}
+	story("half a start", "units: [disk, nginx], fence: watchdog", script, func(t *testing.T, l *diskLab) {
+		l.standby.shell(t, "touch /run/fail-start")
+		reads(t, l.move(), "NOT MOVED", "status 1")
+		until(t, "the host is reset", diskPatience, func() string { return either(!l.standby.isOff.Load(), "it runs") })
+		until(t, "the old host serves again", diskPatience, func() string { return want(l.server(), l.active.Name) })
+	})
+	story("a script", "units: [disk, nginx], devices: /dev/shared, fence: watchdog", script, func(t *testing.T, l *diskLab) {
+		l.active.shell(t, "touch /run/fail-stop")
+		l.movesCleanly(t)
+		l.active.shell(t, bindMount)
+		l.movesByReset(t, "/dev/shared is not proved to be free")
+	})
+	story("no fence", "units: [srv.mount, nginx]", map[string]string{"srv.mount": srvMount}, func(t *testing.T, l *diskLab) {
+		l.active.shell(t, bindMount)
+		out := strings.Join(strings.Fields(l.active.try("mrkmctl drain files; echo status $?")), " ")
+		reads(t, out, "NOT STOPPED", "/mnt/www", l.active.Name+" keeps the lease", "status 1")
+		l.active.shell(t, killDaemon)
+		hold(t, "the standby waits", 2*diskLease*time.Second, func() string { return either(l.standby.disk.IsMounted(), "it has mounted the disk") })
+		l.standby.prints(t, "mrkmctl status", "CRITICAL", l.active.Name+" keeps the lease")
+		l.active.shell(t, "umount /mnt/www")
+		l.awaitTakeover(t)
+	})
+}
+
+const killDaemon = "systemctl kill --kill-who=main -s KILL murakumo"
