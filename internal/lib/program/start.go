@@ -49,7 +49,7 @@ func CheckWrapped(file string, args []string) error {
 }
 
 // CheckScripts returns an error if another user can change a script among the words of a command, or a program that a shell among
-// them starts: /bin/sh FILE, or -c TEXT sh PROGRAM. murakumo init writes these forms for the scripts of keepalived.
+// them starts: /bin/sh FILE, or -c TEXT sh PROGRAM. murakumo init wraps the scripts of keepalived in that way.
 func CheckScripts(command []string) error {
 	if err := onlyUnsafe(Rules{}.CheckCommand(command)); err != nil {
 		return err

@@ -22,8 +22,8 @@ var namedDifferences = map[string]string{
 	`: output$`:          "a pipe for their output",
 	`^check: path$`:      "links are not resolved",
 	`: survives a stop$`: "keep running when the daemon stops",
-	`^single: runs of a check of two instances$`: "run once for each instance",
-	`^slow: runs beside itself$`:                 "only when all of its checks have ended",
+	`^single: runs of a check of two instances$`: "runs once for each instance",
+	`^slow: runs beside itself$`:                 "only when all checks of that have ended",
 	`^exits-at-term: counts as a success$`:       "whatever status follows",
 	`^(master|general-MASTER): leads its group$`: "share a process group",
 }
@@ -60,9 +60,9 @@ func TestProbe(t *testing.T) {
 		until grep -qx up /sys/class/net/eth0/operstate; do sleep 0.1; done`)
 
 	var printed string
-	old := h.record("keepalived", func() { printed = h.sh("murakumo init --from /etc/keepalived/keepalived.conf") })
-	h.sh("echo 'hook-timeout: 1' >>/etc/murakumo.yml") // no script may notice it
-	now := h.record("murakumo", h.restart)
+	old := h.record(keepalived.name, func() { printed = h.sh("murakumo init --from /etc/keepalived/keepalived.conf") })
+	h.sh("echo 'hook-timeout: 1' >>/etc/murakumo.yml")                            // no script may notice it
+	now := h.record(murakumo.name, func() { h.sh("systemctl restart murakumo") }) // beside scripts that never end
 
 	all := maps.Clone(old)
 	maps.Copy(all, now)
@@ -90,9 +90,7 @@ func TestProbe(t *testing.T) {
 
 func (h probeHost) sh(line string) string {
 	h.t.Helper()
-	began := time.Now()
 	out, err := h.Command("sh", "-ec", line).CombinedOutput()
-	h.t.Logf("%s, %.1f s: %.70s", began.Format(time.TimeOnly), time.Since(began).Seconds(), line)
 	if err != nil {
 		h.t.Fatalf("%s: %v\n%s", line, err, out)
 	}
@@ -115,9 +113,6 @@ func (h probeHost) record(unit string, meanwhile func()) map[string]string {
 	}
 	return facts
 }
-
-// restart restarts Murakumo beside scripts that never end.
-func (h probeHost) restart() { h.sh("systemctl restart murakumo") }
 
 // await returns all facts as soon as some are among them.
 func (h probeHost) await(wanted ...string) map[string]string {

@@ -13,16 +13,16 @@ import (
 
 var (
 	differencesOfAll = []string{
-		"get MURAKUMO_* and no variables of keepalived's unit: name those that they need in hook-environment",
-		"have the limit of open files of murakumo.service, a pipe for their output, and a $0 whose links are not resolved",
-		"keep running when the daemon stops, with all that they have started: end services in on-shutdown",
+		"they get MURAKUMO_* and no variables of keepalived's unit: name those that they need in hook-environment",
+		"they have the limit of open files of murakumo.service, a pipe for their output, and a $0 whose links are not resolved",
+		"they keep running when the daemon stops, with all that they have started: end services in on-shutdown",
 	}
 	differencesOfChecks = []string{
-		"that check run once for each instance, only when all of its checks have ended, and fail at their timeout, whatever status follows",
+		"a check runs once for each instance, only when all checks of that have ended, and fails at its timeout, whatever status follows",
 	}
 	differencesOfHooks = []string{
-		"that notify wait a few seconds at most for those of the state before, and skip a state that has ended meanwhile",
-		"of one state share a process group",
+		"a notify script waits a few seconds at most for the one before, and is skipped if its state ends meanwhile",
+		"the notify scripts of one state share a process group",
 	}
 )
 

@@ -2,6 +2,7 @@ package keepalived
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -141,6 +142,9 @@ func forShell(words []string) string {
 	return strings.Join(line, " ")
 }
 
+// shellSign matches the beginning of a word that was meant for a shell, such as a pipe or a redirection.
+var shellSign = regexp.MustCompile(`^(?:[|&;]+$|[\d&]?>+)`)
+
 // hooks adds the notify scripts of an instance or a group.
 func (t *translator) hooks(a *alias, s *Statement, kind, priority string) {
 	first := func(key string) *Statement { // keepalived ignores further ones
@@ -152,6 +156,9 @@ func (t *translator) hooks(a *alias, s *Statement, kind, priority string) {
 	script := func(b *Statement) command {
 		c := t.command(b, b, 2)
 		t.examine(b, c, byCheck)
+		if i := slices.IndexFunc(c.argv, shellSign.MatchString); i > 0 { // for a check, the configuration warns
+			t.advise(b, "gets %s as an argument, as in keepalived 2, which has no shell. For one, write /bin/sh -c '…'", shellSign.FindString(c.argv[i]))
+		}
 		return c
 	}
 	if alert := s.find("smtp_alert"); alert.isOn() {

@@ -37,7 +37,7 @@ type Translation struct {
 	VIPs      []netip.Addr
 	Remarks   []Remark // what is not translated, or needs a look
 	Unneeded  []string // the short form of remarks: statements without a meaning here
-	// ScriptDifferences are what the scripts of the file can notice, each to follow the word "scripts".
+	// ScriptDifferences are what the scripts of the file can notice after the change-over.
 	ScriptDifferences []string
 }
 
