@@ -89,6 +89,8 @@ alias:
 #    units: [drbd-primary, srv.mount, nfs-server]
     # devices that scripts mount; a host releases the service only when they are free
 #    devices: [/dev/drbd1]
+    # runs on the active host; once it has passed, a failure restarts the server
+#    unit-check: tcp_check 2049
     # the watchdog resets a host that has lost the lease and cannot stop them
 #    fence: watchdog
 

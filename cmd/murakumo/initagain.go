@@ -103,7 +103,9 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	if name != "" && !isRepeated && h.Service.VIP == "" && now.Port == 0 {
 		fmt.Fprintf(std.out, "warning        %s has no virtual IP, and this host answers no query for its name: %s\n", name, howToServeDNS(path))
 	}
-	fmt.Fprint(std.out, unitsNote(h.Service))
+	if !isRepeated { // the file stays as it is
+		fmt.Fprint(std.out, unitsNote(h.Service))
+	}
 	voters.print(std)
 	if err := saveNew(own, plan, next, std); err != nil {
 		return err

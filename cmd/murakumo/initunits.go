@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup"
 	"murakumo/internal/host/systemd"
@@ -39,9 +38,6 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 		return fmt.Errorf("--unit has no meaning with --%s: the server of a database runs on all its hosts", kind)
 	case c.Follow != "":
 		return errors.New("--unit has no meaning with --follow: the server of another tool runs on all its hosts")
-	case connectsToThisHost(c.Check) && !(setup.Service{VIP: c.VIP, Check: c.Check}).HasClientCheck():
-		return errors.New("--check has to pass before a host starts the units, so it cannot test them: remove it. " +
-			"Add it to the file afterwards: as client-check if it tests the units at their virtual IP, or as check if it tests another server that they need")
 	}
 	for _, name := range names {
 		if err := config.CheckUnit(name); err != nil {
@@ -56,6 +52,9 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 		if u.Missing != "" {
 			return fmt.Errorf("nothing was changed, because the unit %s cannot start here: %s", u.Name, u.Missing)
 		}
+		if u.Parts != "" {
+			return fmt.Errorf("nothing was changed, because the unit %s only groups other units, and its state does not show whether they run. Give --unit those that you need: %s", u.Name, u.Parts)
+		}
 	}
 	if c.Fence == "" {
 		return nil
@@ -69,16 +68,10 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 // unitsNote returns a line about what becomes of a unit that hangs, or "".
 func unitsNote(s setup.Service) string {
 	switch {
-	case s.Units == nil || s.VIP == "":
+	case s.Units == nil:
 		return ""
-	case s.HasClientCheck():
-		return "units          the check runs only at the virtual IP, as client-check: a failure is reported, and causes no failover\n"
+	case s.HasUnitCheck():
+		return "units          the check runs on the active host, as unit-check: once it has passed, a failure restarts the server, or moves it\n"
 	}
-	return "units          a unit that hangs counts as working, unless the file of " + s.Name + " has a client-check\n"
-}
-
-// connectsToThisHost reports whether a check only tests servers of this host, as the check of a service usually does.
-func connectsToThisHost(check string) bool {
-	script, err := expr.Parse(check)
-	return check != "" && err == nil && script.Elsewhere(nil) == ""
+	return "units          a unit that hangs counts as working, unless the file of " + s.Name + " has a unit-check\n"
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/check/expr"
+	"murakumo/internal/core/failover"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -153,6 +154,11 @@ func TestEveryDifference(t *testing.T) {
 		}
 		if slices.ContainsFunc(next.Duties, func(d Duty) bool { return d.Fence && d.Units == nil }) {
 			continue // a fence needs units
+		}
+		if slices.ContainsFunc(next.Duties, func(d Duty) bool {
+			return d.UnitRule.Init != 0 || d.UnitRule.Follows || d.UnitCheck == nil && d.UnitRule != failover.HealthRule{}
+		}) {
+			continue // only unit-check has that rule, and no keys for these
 		}
 		changes := Diff(now, &next)
 		if len(changes) == 0 {

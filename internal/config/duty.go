@@ -34,6 +34,9 @@ type Duty struct {
 	Units []string
 	// Devices have to be free before the units start, and after they have stopped.
 	Devices []string
+	// UnitCheck tests the units on the active node, by UnitRule; nil: nothing does.
+	UnitCheck *expr.Script
+	UnitRule  failover.HealthRule
 	// Fence reports that the watchdog resets this node if it loses the lease while the units may run.
 	Fence bool
 	// OnActivate and OnInactivate run when this node becomes active or inactive.
@@ -130,6 +133,8 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"Units of systemd that run only on the active node. They start in this order, stop in reverse, and are watched ([more](units.md))."},
 	{"devices", of(func(a *aliasEntry) *[]string { return &a.duty.Devices }, deviceList).with(need{"units", "needs units, which use the devices"}), "", AtReload,
 		"Block devices that scripts among the units mount. A host releases the service only when they are free. Those of mount units need no entry ([more](disks.md))."},
+	{"unit-check", of(func(a *aliasEntry) **expr.Script { return &a.duty.UnitCheck }, realCheck(scriptText)).with(need{"units", "needs units, which it tests: use check for a server that runs on all hosts"}), "", AtReload,
+		"A check of the units on the active node, such as `http_get /`. Once it has passed after their start, a failure restarts them, or moves the service. Without `check`, `unhealthy` is 5 by default ([more](units.md#a-unit-that-hangs))."},
 	{"fence", of(func(a *aliasEntry) *bool { return &a.duty.Fence }, choice([]string{"watchdog", "none"}, true, false)).protects().unless(func(a *aliasEntry) bool { return !a.duty.Fence }).with(need{"units", "needs units, which the fence keeps from running on two hosts"}), "none", AtStart,
 		"With `exclusive`: the watchdog **resets a host** that has lost the lease and cannot stop its units. The next host waits for that ([more](fence.md))."},
 	{"on-activate", of(func(a *aliasEntry) *Command { return &a.duty.OnActivate }, commandLine), "", AtReload,
@@ -196,7 +201,7 @@ func (a *aliasEntry) confirmsAsUsual() bool {
 func (c *Config) entry(a Alias) *aliasEntry {
 	e := &aliasEntry{Alias: a}
 	if d := c.Duty(a.Name); d != nil {
-		e.duty = *d
+		e.duty, e.check.Rule = *d, d.UnitRule
 	}
 	if i := slices.IndexFunc(c.HealthChecks, func(h HealthCheck) bool { return h.inAlias && h.Name == a.Name }); i >= 0 {
 		e.check = c.HealthChecks[i]
@@ -213,9 +218,10 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		e.duty.Exclusive = true
 	}
 	l.readFollow(given, e)
+	e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
+	readUnitRule(has, e)
 	if has("check") || has("follow") {
 		e.check.Name, e.check.inAlias = e.Name, true
-		e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
 		c.HealthChecks = append(c.HealthChecks, e.check)
 		script := given["check"]
 		if e.follows() {

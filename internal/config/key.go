@@ -52,9 +52,9 @@ type need struct {
 	without string // the mistake if it is missing
 }
 
-// isIn reports whether a mapping has the needed key. follow is a check, too.
+// isIn reports whether a mapping has the needed key. follow and unit-check are checks, too.
 func (n need) isIn(has func(key string) bool) bool {
-	return has(n.key) || n.key == "check" && has("follow")
+	return has(n.key) || n.key == "check" && (has("follow") || has("unit-check"))
 }
 
 // with returns the form of a key that needs something else. Without the needed key, it is a mistake

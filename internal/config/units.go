@@ -10,7 +10,7 @@ import (
 	"murakumo/internal/lib/unitname"
 )
 
-// This file reads the keys units, devices and fence.
+// This file reads the keys units, devices, unit-check and fence.
 
 // maxUnits limits the units of one alias.
 const maxUnits = 32
@@ -50,6 +50,20 @@ func CheckUnit(name string) error {
 		return fmt.Errorf("%s is this daemon: list the units of the service", tree.Quote(name))
 	}
 	return nil
+}
+
+// unitFailures is how often unit-check has to fail in a row by default. A restart costs more than a move of an address.
+const unitFailures = 5
+
+// readUnitRule gives unit-check the times and counts of its alias.
+func readUnitRule(has func(key string) bool, e *aliasEntry) {
+	if !has("unit-check") {
+		return
+	}
+	e.duty.UnitRule = e.check.Rule
+	if !has("unhealthy") && !has("check") {
+		e.duty.UnitRule.Fall = unitFailures
+	}
 }
 
 // checkUnits finds keys of an alias that contradict its units or its fence.

@@ -96,6 +96,9 @@ func TestYAMLRoundTrip(t *testing.T) {
 	for _, field := range []string{"Confirm", "Init", "Follows"} {
 		seen["Config.Duties.RankChecks.Rule."+field] = true // nor these
 	}
+	for _, field := range []string{"Init", "Follows"} {
+		seen["Config.Duties.UnitRule."+field] = true
+	}
 	for _, path := range allFields(reflect.TypeFor[Config](), "Config") {
 		if !seen[path] && path != "Config.Path" && path != "Config.Incomplete" && path != "Config.Daemon" && path != "Config.Warnings" && path != "Config.SecretFiles" {
 			t.Errorf("%s has its default in all of these configurations: set it in keyCases or in packaging/murakumo.yml", path)

@@ -71,7 +71,7 @@ type Env struct {
 	// Program runs verify and the program of a cloud; nil: real processes.
 	Program duty.Program
 	// Systemd operates units, and Watchdog resets this machine; nil: the real ones.
-	Systemd  duty.Systemd
+	Systemd  duty.UnitManager
 	Watchdog duty.Watchdog
 	// Disks are the block devices of this machine; nil: the real ones.
 	Disks duty.Disks
@@ -232,7 +232,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Hooks: hooks, Notices: notices, Journal: c.journal, VIPs: vips, Routes: route.New(c.log), Leases: leases,
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
 		NewServer: env.NewServer, Look: look, HoldsChanged: c.excluded, Disks: cmp.Or[duty.Disks](env.Disks, new(disk.Devices)),
-		Systemd: cmp.Or[duty.Systemd](env.Systemd, systemd.Client{}), Watchdog: cmp.Or[duty.Watchdog](env.Watchdog, watchdog.First()),
+		Systemd: cmp.Or[duty.UnitManager](env.Systemd, systemd.Client{}), Watchdog: cmp.Or[duty.Watchdog](env.Watchdog, watchdog.First()),
 		Started: started.Open(cmp.Or[started.Store](env.Started, started.FileOf(filepath.Dir(c.state.Path))), c.log),
 	})
 	duties.InheritUnits(cfg)

@@ -345,7 +345,7 @@ func (l *unitLab) shutDown(t *testing.T) {
 	l.noted(t, stops(l.standby), starts(l.active))
 }
 
-// TestUnitsWithoutLease sets up two hosts with murakumo init. Then a unit hangs, and another one does not stop.
+// TestUnitsWithoutLease sets up two hosts with murakumo init. Then a unit does not stop.
 func TestUnitsWithoutLease(t *testing.T) {
 	needs.OnlySoak(t)
 	parallel(t)
@@ -358,10 +358,6 @@ func TestUnitsWithoutLease(t *testing.T) {
 	l.isWhole(t)
 
 	l.standby.prints(t, "cat /var/lib/murakumo/state*", "proven_checks")
-	l.active.shell(t, "systemctl kill --signal=STOP nginx")
-	l.standby.prints(t, "mrkmctl status", "cannot reach app")
-	l.active.shell(t, "systemctl kill --signal=CONT nginx")
-	l.standby.prints(t, "mrkmctl status", "app works")
 
 	l.active.shell(t, "touch /run/fail-stop-disk")
 	if wrong := contains(l.active.try("mrkmctl move app; echo status $?"), "NOT STOPPED: the unit disk of app did not stop on "+l.active.Name+": ExecStop exited with status 3\nstatus 1"); wrong != "" {

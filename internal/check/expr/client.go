@@ -10,16 +10,36 @@ import (
 // Elsewhere returns the name of the first check or program that tests none of these addresses, and
 // "" if all do. 127.0.0.1 counts as one of them, because [Call.At] replaces it.
 func (s *Script) Elsewhere(addresses []netip.Addr) (name string) {
-	isService := func(host string) bool {
-		a, _ := netip.ParseAddr(host)
-		return host == localhost || slices.Contains(addresses, a)
-	}
 	s.each(func(c Call) {
-		if name == "" && !slices.ContainsFunc(c.targets(), isService) {
+		if name == "" && !c.reaches(addresses) {
 			name = c.Name
 		}
 	})
 	return name
+}
+
+// MayTestThisHost reports whether a script runs a program, or connects to a unix socket, to the loopback or to one of these addresses.
+func (s *Script) MayTestThisHost(addresses []netip.Addr) (may bool) {
+	s.each(func(c Call) { may = may || c.Program() != nil || c.hasSocket() || c.reaches(addresses) })
+	return may
+}
+
+// reaches reports whether a check connects to the loopback, or to one of these addresses.
+func (c Call) reaches(addresses []netip.Addr) bool {
+	return slices.ContainsFunc(c.targets(), func(host string) bool {
+		a, _ := netip.ParseAddr(host)
+		return host == localhost || slices.Contains(addresses, a)
+	})
+}
+
+// hasSocket reports whether a check that is no program connects to a unix socket.
+func (c Call) hasSocket() bool {
+	for i, p := range c.sig.Params {
+		if _, isPath := c.args[i].(string); isPath && p.Type == PortOrSocket {
+			return true
+		}
+	}
+	return false
 }
 
 // targets returns the host to which a check connects, or all arguments of a program. A check of a
@@ -28,10 +48,8 @@ func (c Call) targets() []string {
 	if c.argv != nil {
 		return c.argv[1:]
 	}
-	for i, p := range c.sig.Params {
-		if _, isPath := c.args[i].(string); isPath && p.Type == PortOrSocket {
-			return nil
-		}
+	if c.hasSocket() {
+		return nil
 	}
 	if i := slices.IndexFunc(c.sig.Params, func(p Param) bool { return p.Type == Host }); i >= 0 {
 		return []string{c.Text(c.sig.Params[i].Name)}

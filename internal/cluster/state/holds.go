@@ -33,7 +33,7 @@ func (h Hold) Drains() bool { return h.Kind != cause.FreezeOrder }
 // holdKey returns where the state has a hold. There is one of each kind for an alias, and one for all ("").
 func holdKey(kind cause.Order, alias string) string { return string(kind) + " " + alias }
 
-// Pause returns the hold because of which this node leaves the database server of an alias alone.
+// Pause returns the hold because of which this node leaves the database server or the units of an alias alone.
 func (s *File) Pause(alias string) (h Hold, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

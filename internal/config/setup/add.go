@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -87,8 +88,8 @@ func flagsOf(c *config.Config, name string) map[string]string {
 	}
 	if len(d.Units) > 0 {
 		all["--unit"] = strings.Join(d.Units, ",")
-		if d.ClientCheck != nil {
-			all["--check beside --unit"] = d.ClientCheck.String()
+		if check := cmp.Or(d.UnitCheck, d.ClientCheck); check != nil {
+			all["--check beside --unit"] = check.String()
 		}
 	}
 	if d.Fence {

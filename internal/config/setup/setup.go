@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/config/tree"
 )
@@ -71,7 +72,7 @@ func (s Service) Text() string {
 	if s.Cloud != "" {
 		text += "    " + line("cloud", s.Cloud)
 	}
-	if onlyForClients := s.Units != nil && s.HasClientCheck(); s.Check != "" && !onlyForClients { // no standby runs the units
+	if s.Check != "" && !s.HasUnitCheck() {
 		text += "    " + line("check", s.Check)
 	}
 	if s.Follow != "" {
@@ -82,6 +83,9 @@ func (s Service) Text() string {
 		for line := range strings.Lines(tree.Encode(units, false)) {
 			text += "    " + line
 		}
+	}
+	if s.HasUnitCheck() {
+		text += "    " + line("unit-check", s.Check)
 	}
 	if s.Fence {
 		text += "    exclusive: true\n    fence: watchdog\n"
@@ -105,6 +109,17 @@ func (s Service) Text() string {
 		text += "      " + line("key", s.Key)
 	}
 	return text
+}
+
+// HasUnitCheck reports whether Check tests the units, which no standby runs. A check of another server, or of a file, is for all hosts.
+func (s Service) HasUnitCheck() bool {
+	script, err := expr.Parse(s.Check)
+	first, _, _ := strings.Cut(s.VIP, "/")
+	var vips []netip.Addr
+	if vip, err := netip.ParseAddr(first); err == nil {
+		vips = append(vips, vip)
+	}
+	return s.Units != nil && err == nil && script.MayTestThisHost(vips)
 }
 
 // HasClientCheck reports whether standbys run Check at the virtual IP.

@@ -26,6 +26,10 @@ func Weigh(problems []problem.Problem, reachOf func(alias string) Reach) (all []
 			if reachOf(p.Alias).Succeeds {
 				continue
 			}
+		case problem.UnitCheckFails.Code:
+			if reachOf(p.Alias).Succeeds { // the check is probably wrong
+				p.Clients, p.Severity, p.Explains = problem.Harmless, problem.Warning, nil
+			}
 		case problem.NotifyFailed.Code:
 			failure := reachOf(p.Alias).Failure
 			if failure == nil {

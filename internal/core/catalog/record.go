@@ -163,7 +163,7 @@ type Candidate struct {
 	Lease uint64
 	// Frozen reports that an operator wants the duty to stay where it is.
 	Frozen bool
-	// Paused reports that the node leaves the server of its database alone, because an operator wants that.
+	// Paused reports that the node leaves the server of its database or its units alone, because an operator wants that.
 	Paused bool
 	// Alone reports that the node has the duty, and that no other node has responded since its start.
 	Alone bool

@@ -235,6 +235,7 @@ func (d *dutyStep) warn(problem cause.Cause) {
 // keepOrRelease decides for a node that has taken the duty.
 func (d *dutyStep) keepOrRelease() {
 	d.Leased = d.rule.Exclusive && (d.Leased || d.at.Token != 0)
+	d.waitForResume()
 	if !d.Failed && d.hasFailed() {
 		d.Failed, d.FailedAt, d.Refused = true, d.now, false
 	}
@@ -290,7 +291,7 @@ func (d *dutyStep) shouldRelease() (reason Reason, why cause.Cause) {
 	switch {
 	case d.at.Excluded != "":
 		return ReasonConflict, cause.Excluded.With(d.at.Excluded)
-	case d.isHolding():
+	case d.isHolding(), d.leavesUnitsAlone() && !d.isSuperseded():
 		return "", why
 	case differs:
 		return "", cause.MixedExclusive.By(exclusive.Owner)
@@ -550,6 +551,8 @@ func (d *dutyStep) obstacle() string {
 		return "its units are still stopping"
 	case d.isRunning():
 		return "it is still releasing the service"
+	case d.leavesUnitsAlone():
+		return d.at.Obstacle
 	case !d.at.Healthy && !d.takesBack():
 		return "its service is unhealthy"
 	}

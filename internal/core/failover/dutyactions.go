@@ -63,7 +63,7 @@ func (d *dutyStep) event(ev DutyEvent) {
 
 // repair runs on-activate again because what it set up is gone, unless that is under way or has not helped.
 func (d *dutyStep) repair(why cause.Cause) {
-	if d.Phase == Active && !d.isRunning() && d.RetryAt.IsZero() && !d.givesUp(why.Detail) {
+	if d.Phase == Active && !d.isRunning() && d.RetryAt.IsZero() && !d.leavesUnitsAlone() && !d.givesUp(why.Detail) {
 		d.run(d.Duty, ReasonReassert, why)
 	}
 }
@@ -271,7 +271,7 @@ func (d *dutyStep) mayFinish() bool {
 // reassert repairs what another active node did, once it has released the duty: its on-activate may
 // have moved something.
 func (d *dutyStep) reassert() {
-	if d.isRunning() || !d.RetryAt.IsZero() {
+	if d.isRunning() || !d.RetryAt.IsZero() || d.leavesUnitsAlone() {
 		return
 	}
 	d.outbid()

@@ -127,6 +127,9 @@ func (d *DutyDriver) Reassert() { d.post(dutyPost{event: VerifyFailed{}}) }
 // UnitDied makes an active node start its units again, because one has ended. It does not block.
 func (d *DutyDriver) UnitDied(detail string) { d.post(dutyPost{event: UnitDied{detail}}) }
 
+// RestartFailed makes an active node give the duty to a standby, because its units do not recover. It does not block.
+func (d *DutyDriver) RestartFailed() { d.post(dutyPost{event: RestartFailed{}}) }
+
 // UnitRuns ends the pause after a failed start of units, because that unit runs now. It does not block.
 func (d *DutyDriver) UnitRuns() { d.post(dutyPost{event: UnitRuns{}}) }
 

@@ -52,10 +52,15 @@ func (d *dutyStep) givesUp(detail string) bool {
 	}
 	copy(d.Deaths[1:], d.Deaths[:])
 	d.Deaths[0] = d.now
+	return d.now.Sub(d.Deaths[MaxDeaths-1]) < settledAfter && d.handOver(detail)
+}
+
+// handOver releases the duty of a service that does not work here, if another node can take it.
+func (d *dutyStep) handOver(detail string) bool {
 	next, exists := d.successor(good)
 	_, differs := d.otherRule() // then no node would take over
 	_, mixed := d.otherForm()
-	if !exists || differs || mixed || d.now.Sub(d.Deaths[MaxDeaths-1]) >= settledAfter {
+	if !exists || differs || mixed {
 		return false
 	}
 	d.Failed, d.FailedAt, d.Refused = true, d.now, false

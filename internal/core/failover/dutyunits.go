@@ -20,6 +20,8 @@ type (
 	UnitDied struct{ Detail string }
 	// UnitRuns reports that a unit whose start has failed runs now: systemd or an operator has started it.
 	UnitRuns struct{}
+	// RestartFailed reports that units were restarted because they hung, and do not recover.
+	RestartFailed struct{}
 )
 
 // unitEvent takes the events of this file.
@@ -31,10 +33,28 @@ func (d *dutyStep) unitEvent(ev DutyEvent) {
 		}
 	case UnitDied:
 		d.repair(cause.UnitDied.With(ev.Detail))
+	case RestartFailed:
+		if d.Phase == Active && !d.isRunning() && !d.leavesUnitsAlone() {
+			d.handOver("")
+		}
 	case UnitRuns:
 		if d.hasDuty() && !d.RetryAt.IsZero() {
 			d.RetryAt = d.now
 		}
+	}
+}
+
+// leavesUnitsAlone reports whether an operator works on the units. Then none is started, and none is stopped while this node may have the duty.
+func (d *dutyStep) leavesUnitsAlone() bool { return d.rule.Units && d.at.Paused }
+
+// waitForResume puts off the next attempt of a start during a pause. What has failed until its end does not count.
+func (d *dutyStep) waitForResume() {
+	if !d.leavesUnitsAlone() {
+		return
+	}
+	d.forgive()
+	if !d.RetryAt.IsZero() {
+		d.RetryAt = d.now.Add(backoff(1))
 	}
 }
 

@@ -47,6 +47,9 @@ var (
 		Remedy:  "There is no automatic failover while systemd starts or stops it. Repair what that waits for: a command of the unit, or a job that systemctl list-jobs shows. " + seeUnit,
 		TryMove: true,
 	})
+	UnitPaused = UnitDown.If("the service is paused", Row{
+		Remedy: "Murakumo does not start it during the pause. When the work is done, run: mrkmctl resume {alias}",
+	})
 	// UnitKeepsDying follows UnitDown in a crash loop. It is left out while a client check succeeds.
 	UnitKeepsDying = Define[Unit](Row{
 		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true, EndsLate: true,
@@ -66,8 +69,44 @@ var (
 	})
 )
 
+// What unit-check finds, apart from a death.
+var (
+	UnitCheckPending = Define[AliasDetail](Row{
+		Code: "unit-check-pending", Kind: KindService, Severity: Info, Journaled: true,
+		Title:  "the unit-check of {alias} has no result yet on {host}",
+		Remedy: "Wait for its first result.",
+	})
+	// UnitCheckFails harms no client while a client check succeeds.
+	UnitCheckFails = Define[AliasDetail](Row{
+		Code: "unit-check-fails", Kind: KindService, Severity: Critical, Clients: AllClients, EndsLate: true,
+		Explains: OfClientChecks, OtherSeverity: "warning while a client-check succeeds",
+		Title: "the unit-check of {alias} has not passed on {host} since the units started", Reason: "{detail}",
+		Remedy: "The server may still recover, so nothing is restarted or moved until the check has passed once. " +
+			"If clients are served, correct unit-check in the file there. It connects to 127.0.0.1 unless it names a host.",
+		TryMove: true,
+	})
+	UnitCheckFailsAgain = UnitCheckFails.If("the units were restarted because it failed", Row{
+		Remedy:  "The server has been restarted, and may still recover. If it does no work for 15 minutes, or for one while the check times out, a ready standby takes over.",
+		TryMove: true,
+	})
+	UnitCheckCounts = UnitCheckFails.If("it has passed before", Row{
+		Title:   "the unit-check of {alias} fails on {host}",
+		Remedy:  "The server is restarted as soon as systemd answers, and all units in the file can start.",
+		TryMove: true,
+	})
+	UnitCheckPaused = UnitCheckFails.If("the service is paused", Row{
+		Title:  "the unit-check of {alias} fails on {host}",
+		Remedy: "Nothing is restarted during the pause. When the work is done, run: mrkmctl resume {alias}",
+	})
+)
+
 // What is wrong with units while all works.
 var (
+	UnitOnlyGroups = Define[Unit](Row{
+		Code: "unit-only-groups", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
+		Title: "the unit {unit} of {alias} only groups other units on {host}", Reason: "it stays active when they die, or do not start",
+		Remedy: "In units, replace it with those that you need: {detail}",
+	})
 	UnitEnabled = Define[Unit](Row{
 		Code: "unit-enabled", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
 		Title: "the unit {unit} of {alias} starts at boot on {host}", Reason: "then it would run beside the active host",

@@ -81,6 +81,11 @@ func keepalivedProblems(cfg *config.Config) (all []problem.Problem) {
 				examine(d.Name, "a rank check", p.Argv)
 			}
 		}
+		if d.UnitCheck != nil {
+			for _, p := range d.UnitCheck.Programs() {
+				examine(d.Name, "unit-check", p.Argv)
+			}
+		}
 		examine(d.Name, "verify", d.Verify)
 	}
 	return all

@@ -21,6 +21,8 @@ type Units struct {
 	Names []string `json:"units"`
 	// Fenced reports that the watchdog may be armed for them.
 	Fenced bool `json:"fenced,omitempty"`
+	// Passed identifies the check that has passed, and the run of the units that it has tested.
+	Passed string `json:"passed,omitempty"`
 	// Disks has an entry for each unit that has run.
 	Disks map[string]Disks `json:"disks,omitempty"`
 	// Listed has the devices that the file names for all of them.
@@ -125,6 +127,11 @@ func (l *List) EditDisks(alias, unit string, edit func(*Disks)) {
 // SetListed notes the devices that the file names for the started units of an alias.
 func (l *List) SetListed(alias string, devices []string) {
 	_ = l.change(alias, func(u *Units) { u.Listed = devices }) // the next daemon would take those of its file
+}
+
+// SetPassed notes which check the started units of an alias have passed; "": none.
+func (l *List) SetPassed(alias, passed string) {
+	_ = l.change(alias, func(u *Units) { u.Passed = passed }) // the next daemon would wait for another success
 }
 
 // Remove notes that all units of an alias are stopped.

@@ -3,6 +3,7 @@ package systemd
 import (
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,6 +41,9 @@ type Unit struct {
 	FailedPID int           // the main process of FailedRun
 	FailedAt  time.Duration // when FailedRun began, by CLOCK_MONOTONIC
 	Missing   string        // why it cannot be started here; "": it can
+	Parts     string        // the units that it groups, if it does nothing else
+	HasMain   bool          // it has a main process
+	CPU       time.Duration // that its processes have used; 0: systemd does not count that
 	Enabled   bool          // it starts at boot
 	Restarts  int           // how often systemd has restarted it
 	StopLimit time.Duration // how long a whole stop can take by its own time limits; at most an hour
@@ -51,6 +55,7 @@ const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,Unit
 	"Type,RemainAfterExit,CollectMode,LazyUnmount,RefuseManualStart,RefuseManualStop,ControlGroup," +
 	"ExecMainPID,ExecMainCode,ExecMainStatus,ExecStartPre,ExecStart,ExecStartPost,ExecStop,ExecStopPost,ExecMount,ExecUnmount," +
 	"TimeoutStartUSec,TimeoutStopUSec,TimeoutUSec," +
+	"MainPID,CPUUsageNSec,Wants," +
 	"ConditionResult,ConditionTimestampMonotonic,AssertResult,AssertTimestampMonotonic," +
 	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic," +
 	"Requires,Requisite,BindsTo,WantedBy,RequiredBy,BoundBy,ConsistsOf,Before"
@@ -67,6 +72,7 @@ type status struct {
 func (s status) unit(name string) Unit {
 	p := s.Properties
 	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
+	u.Parts, u.HasMain, u.CPU = p.parts(), p.number("MainPID") > 0, p.cpu()
 	if u.State != Running {
 		u.Reason, u.FailedRun, u.Queued = s.reason(), p.failedRun(), p.isQueued()
 		u.HasFailed = p.failure() != ""
@@ -166,6 +172,32 @@ func (s status) missing() string {
 	return ""
 }
 
+// parts returns the units that belong to a service that runs no program but true, such as Debian's postgresql, or "".
+func (p Properties) parts() string {
+	commands := p["ExecStartPre"] + p["ExecStart"] + p["ExecStartPost"] + p["ExecStop"] + p["ExecStopPost"]
+	if !p.is(".service") || strings.Count(commands, "{ path=") != len(runsTrue.FindAllString(commands, -1)) {
+		return ""
+	}
+	parts := p.units("ConsistsOf")
+	if parts == nil { // the mounts of its directories are no parts
+		parts = slices.DeleteFunc(p.units("Wants", "Requires", "BindsTo"), func(unit string) bool { return path.Ext(unit) != ".service" })
+	}
+	slices.Sort(parts)
+	return printable(strings.Join(slices.Compact(parts), ", "))
+}
+
+// runsTrue matches a command of a unit that does nothing.
+var runsTrue = regexp.MustCompile(`\{ path=(\S*/)?true ;`)
+
+// cpu returns the CPU time of a unit, or 0. Without a count, systemd shows a text or the highest number.
+func (p Properties) cpu() time.Duration {
+	used, err := strconv.ParseInt(p["CPUUsageNSec"], 10, 64)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(used)
+}
+
 // bootTargets are the targets that each boot starts.
 var bootTargets = []string{
 	"default.target", "graphical.target", "multi-user.target", "basic.target", "sysinit.target",
@@ -189,12 +221,16 @@ func (p Properties) stopLimit() time.Duration {
 	if limit == "" { // a timer or a path stops at once
 		return 0
 	}
-	// Days and "infinity" are no durations of Go. 0 means no limit, too.
-	each, err := time.ParseDuration(strings.NewReplacer("min", "m", " ", "").Replace(limit))
-	if err != nil || each == 0 {
+	return min(time.Duration(steps)*timeLimit(limit), maxStopLimit)
+}
+
+// timeLimit reads a limit of a stop. Days and "infinity" are no durations of Go, and 0 means no limit, too.
+func timeLimit(text string) time.Duration {
+	limit, err := time.ParseDuration(strings.NewReplacer("min", "m", " ", "").Replace(text))
+	if err != nil || limit == 0 {
 		return maxStopLimit
 	}
-	return min(time.Duration(steps)*each, maxStopLimit)
+	return limit
 }
 
 func (p Properties) is(suffix string) bool { return path.Ext(p["Id"]) == suffix }

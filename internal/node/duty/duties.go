@@ -56,7 +56,7 @@ type Options struct {
 	Leases  *exclusive.Leases
 	Config  func() *config.Config
 	Program Program // runs verify and the program of a cloud; nil: real processes
-	Systemd Systemd
+	Systemd UnitManager
 	Disks   Disks
 	Started *started.List
 	// Watchdog is used only for an alias with a fence.
@@ -276,6 +276,9 @@ func (d *Duties) Repeat(ctx context.Context, name string) error {
 	x := d.single.Get(name)
 	if x == nil {
 		return control.Errorf(control.NotFound, "no alias %s with hooks of its own on this node", name)
+	}
+	if _, paused := x.units.pause(); paused {
+		return control.Errorf(control.Conflict, "%s is paused, and this would start its units. To end the pause: mrkmctl resume %[1]s", name)
 	}
 	d.Journal.Add(control.Commanded(ctx, name, "ran the hook again"))
 	return x.driver.Repeat(ctx)

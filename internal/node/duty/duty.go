@@ -219,7 +219,7 @@ func (x *Duty) enqueueCommand(t failover.Transition, command config.Command) {
 		timeout = headStart(cfg, t)
 	}
 	x.Hooks.Enqueue(hook.Hook{
-		Transition: t, Before: x.units.work(t), Command: command, Plain: cfg.HookStyle != config.StyleMurakumo,
+		Transition: t, Before: x.units.afterHung(t, x.units.work(t)), Command: command, Plain: cfg.HookStyle != config.StyleMurakumo,
 		Timeout: timeout, Keepalived: cfg.KeepalivedScripts, Env: slices.Concat(x.Config().Environment(), x.Leases.Env(x.name), x.rankEnv()),
 	})
 }
@@ -385,6 +385,10 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 		if at.Obstacle == "" {
 			at.Obstacle, hold = h.Why, h.Kind
 		}
+	}
+	if h, paused := x.units.pause(); paused {
+		at.Paused, at.Frozen, at.Drained = true, true, false
+		at.Obstacle = cmp.Or(at.Obstacle, h.Why)
 	}
 	return hold
 }

@@ -39,6 +39,7 @@ type sight struct {
 	runs   map[string]unitRun
 	blind  *problem.AliasDetail // why systemd could not be asked; nil: it could
 	asking time.Time            // when the look began that is under way; zero: none is
+	check  unitCheck
 }
 
 // unitRun is one life of a unit, with the numbers of the daemon's works and of systemd's restarts before it.
@@ -50,10 +51,15 @@ type unitRun struct {
 // watch watches the units until ctx is done.
 func (u *units) watch(ctx context.Context) error {
 	orders := map[string]orderAttempt{}
+	var checking checkRun
+	defer func() { checking.End() }()
 	for {
 		var next <-chan time.Time
 		if names := u.cfg.Load().Units; len(names) > 0 {
 			next = time.After(u.examine(ctx, names))
+		}
+		u.runCheck(ctx, &checking)
+		if next != nil {
 			u.orderStops(ctx, orders)
 		}
 		select {
@@ -183,6 +189,8 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 		}
 	}
 	u.Started.Add(u.name, names) // one that a reload has added may have run before
+	_, paused := u.pause()
+	hangs := u.judgeCheck(expected, asked, paused)
 	for _, unit := range expected {
 		restarts, known := before[unit.Name]
 		isAdded := before != nil && !known // by a reload: it has not run yet
@@ -193,6 +201,8 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 		case unit.State != systemd.Running && isAdded:
 			row, reason = problem.UnitAdded, "a reload has added it, and the units after it are stopped until it runs"
 		case unit.State != systemd.Running:
+		case hangs && unit.Name == expected[len(expected)-1].Name:
+			reason = "it counts as dead, because its unit-check fails: " + u.check.failure
 		case known && unit.Restarts > restarts:
 			reason = "it has ended, and systemd has restarted it"
 		default:
@@ -204,7 +214,7 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 		if u.downRow, u.downManner = row, hasEnded; unit.State == systemd.Changing {
 			u.downManner, u.down.Since = unit.Reason, u.lives.OutSince(u.down.Since)
 		}
-		if unit.State != systemd.Changing && u.isListed(unit.Name) { // a start would fail at the typo
+		if unit.State != systemd.Changing && !paused && u.isListed(unit.Name) { // a start would fail at the typo
 			if !isAdded {
 				u.lives.Died(*u.down, asked)
 				u.readLastLine(ctx, unit)
@@ -235,7 +245,11 @@ const slowStart = 5 * time.Second
 
 // harm returns why clients may get nothing from the units; zero: they work. The caller holds mu.
 func (u *units) harm() problem.Problem {
+	_, paused := u.pause()
+	unchecked := u.checkProblem(paused)
 	switch {
+	case paused && u.down != nil:
+		return problem.UnitPaused.With(*u.down).InManner(hasEnded)
 	case u.lives.IsDown() && u.starting != nil && time.Since(u.starting.Since) >= slowStart:
 		death := u.withLastLine(u.lives.Death())
 		death.Detail += "; " + u.starting.Unit + " is still starting, and no standby takes over during a start"
@@ -246,12 +260,14 @@ func (u *units) harm() problem.Problem {
 		return problem.UnitDisplaced.With(*u.down)
 	case u.down != nil:
 		return u.downRow.With(*u.down).InManner(u.downManner)
+	case unchecked.Code == problem.UnitCheckFails.Code:
+		return unchecked
 	case u.lives.IsUnproven(time.Now()):
 		return problem.UnitsUnproven.With(problem.AliasDetail{Alias: u.name, Since: u.lives.OutSince(time.Now())})
 	case u.lives.IsLooping():
 		return problem.UnitKeepsDying.With(u.about(u.lives.Death().Unit, "", time.Time{}))
 	}
-	return problem.Problem{}
+	return unchecked
 }
 
 // HasDyingUnit reports whether a unit of an alias has died on this host soon after its start, and has not lasted since.
@@ -387,6 +403,9 @@ func (u *units) problems() (all []problem.Problem) {
 		about := u.about(unit.Name, unit.Missing, time.Time{})
 		if unit.Missing != "" {
 			all = append(all, problem.UnitMissing.With(about))
+		}
+		if unit.Parts != "" {
+			all = append(all, problem.UnitOnlyGroups.With(u.about(unit.Name, unit.Parts, time.Time{})))
 		}
 		if unit.Enabled {
 			all = append(all, problem.UnitEnabled.With(about))

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
@@ -21,7 +20,7 @@ import (
 	"murakumo/internal/report/why"
 )
 
-// This file pauses a database. Each data host stores its own pause, and learns none from others. So a pause needs all of them, and a host
+// This file pauses a database, or units. Each host of the service stores its own pause, and learns none from others. So a pause needs all of them, and a host
 // that was away at its end pauses nobody else.
 
 // calmPatience is how long a pause waits for the calls that daemons had begun on their servers. Each one takes 30 s at most.
@@ -30,9 +29,11 @@ const calmPatience = 35 * time.Second
 // longTakeover is the value of work.Long during a takeover.
 const longTakeover = "a takeover"
 
-// work is what a host does to the server of a database.
+// work is what a host does to the server of a database, or to its units.
 type work struct {
 	Database bool `json:"database"` // it has one
+	// Units reports that it has units. A release before 0.12 cannot pause them, and lacks this field.
+	Units bool `json:"units,omitempty"`
 	// Long is what a pause must not cut in two, such as "a copy". Busy reports that any call may run.
 	Long string `json:"long,omitempty"`
 	Busy bool   `json:"busy,omitempty"`
@@ -40,13 +41,23 @@ type work struct {
 	Hosts []netip.Addr `json:"hosts,omitempty"`
 }
 
-func (c *Commands) handleWork(_ context.Context, _ netip.Addr, alias string) *work {
+func (c *Commands) handleWork(ctx context.Context, _ netip.Addr, alias string) *work {
 	db := c.Duties.Database(alias)
 	if db == nil {
-		return &work{}
+		return c.workOnUnits(ctx, alias)
 	}
 	w := workOf(db.Present())
 	w.Hosts = db.DataHosts()
+	return &w
+}
+
+func (c *Commands) workOnUnits(ctx context.Context, alias string) *work {
+	var w work
+	w.Units, w.Busy = c.Duties.WorkOnUnits(ctx, alias)
+	own, _ := c.service(alias).Candidate(c.View().Self())
+	if w.Units && (own.Role == roster.Starting || own.Role == roster.Stopping) {
+		w.Long = longTakeover
+	}
 	return &w
 }
 
@@ -78,10 +89,13 @@ func (c *Commands) works(ctx context.Context, alias string, nodes []roster.Candi
 func refusePause(alias string, nodes []roster.Candidate, works map[netip.Addr]*work, removed func(netip.Addr) bool) error {
 	const away = "%s does not answer, and would start or change its server when it returns. Start its daemon, or if it is lost for good, remove it: mrkmctl delete-node %s. If it stays off during the pause, add --force"
 	for _, n := range nodes {
+		if w := works[n.Address]; w != nil && !w.Database && !w.Units {
+			return fmt.Errorf("it has no database on %s, and no units that the daemon there can pause, which needs release 0.12. To keep the service where it is: mrkmctl freeze %s", n.Label(), alias)
+		}
+	}
+	for _, n := range nodes {
 		w := works[n.Address]
 		switch {
-		case n.Lease == 0, w != nil && !w.Database:
-			return fmt.Errorf("it has no database on %s. To keep the service where it is: mrkmctl freeze %s", n.Label(), alias)
 		case w == nil:
 			return fmt.Errorf(away, n.Label(), n.Address)
 		case w.Long == longTakeover:
@@ -108,7 +122,7 @@ func (c *Commands) dataNodes(alias string) []roster.Candidate {
 	return slices.DeleteFunc(c.service(alias).Candidates, func(n roster.Candidate) bool { return c.isRemoved(n.Address) })
 }
 
-// pause makes all data hosts leave their servers alone, and returns when they do.
+// pause makes all hosts of a service leave their servers or units alone, and returns when they do.
 func (c *Commands) pause(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
 	nodes := c.dataNodes(o.Alias)
 	if len(nodes) == 0 {
@@ -130,16 +144,12 @@ func (c *Commands) pause(ctx context.Context, o control.Order, user, details str
 	if err := refusePause(o.Alias, nodes, works, isExcused); err != nil {
 		return nil, control.Errorf(control.Conflict, "%s was not paused: %w", o.Alias, err)
 	}
-	r := holdArgs{Alias: o.Alias, User: user, Note: "paused the database on this host" + details, Hold: state.Hold{Kind: cause.PauseOrder, Why: "paused by " + user + details}}
+	r := holdArgs{Alias: o.Alias, User: user, Note: "paused the " + pausedPart(works) + " on this host" + details, Hold: state.Hold{Kind: cause.PauseOrder, Why: "paused by " + user + details}}
 	done, err := c.sendEach(ctx, nodes, r, o.DryRun)
 	if err != nil {
 		return nil, control.Errorf(control.Unavailable, "%[1]s is NOT PAUSED on all hosts, only on %[2]s for certain. Touch no server: run this command again, or mrkmctl resume %[1]s\n%[3]w", o.Alias, done, err)
 	}
-	steps := []control.Step{
-		{Alias: o.Alias, Text: "paused on " + done + ": no daemon starts, stops or changes a server until mrkmctl resume " + o.Alias},
-		{Alias: o.Alias, Text: "no commit is confirmed if you stop the replicas that confirm commits"},
-		{Alias: o.Alias, Text: "a server that systemd restarts comes up as a replica, also the primary, and may follow nobody before mrkmctl resume. Nobody is promoted either"},
-	}
+	steps := pausedSteps(o.Alias, done, pausedPart(works))
 	for _, n := range dead {
 		steps = append(steps, control.Step{Alias: o.Alias, Text: "NOT PAUSED on " + n.Label() + ", which would start its server when it returns: keep it off until the pause ends"})
 	}
@@ -157,6 +167,33 @@ func (c *Commands) pause(ctx context.Context, o control.Order, user, details str
 	return steps, nil
 }
 
+// What a pause is about.
+const pausedDatabase, pausedUnits = "database", "units"
+
+func pausedPart(works map[netip.Addr]*work) string {
+	for _, w := range works {
+		if w != nil && w.Units {
+			return pausedUnits
+		}
+	}
+	return pausedDatabase
+}
+
+// pausedSteps says what a pause on some hosts means.
+func pausedSteps(alias, hosts, part string) []control.Step {
+	if part == pausedUnits {
+		return []control.Step{
+			{Alias: alias, Text: "paused on " + hosts + ": no daemon starts or restarts a unit, and no standby takes over, until mrkmctl resume " + alias},
+			{Alias: alias, Text: "you can stop and start the units on the active host. They still stop if its daemon stops or crashes, or loses its lease"},
+		}
+	}
+	return []control.Step{
+		{Alias: alias, Text: "paused on " + hosts + ": no daemon starts, stops or changes a server until mrkmctl resume " + alias},
+		{Alias: alias, Text: "no commit is confirmed if you stop the replicas that confirm commits"},
+		{Alias: alias, Text: "a server that systemd restarts comes up as a replica, also the primary, and may follow nobody before mrkmctl resume. Nobody is promoted either"},
+	}
+}
+
 // resume ends the pause on all hosts that answer.
 func (c *Commands) resume(ctx context.Context, o control.Order, user string) ([]control.Step, error) {
 	nodes, self := c.dataNodes(o.Alias), c.View().Self()
@@ -166,14 +203,15 @@ func (c *Commands) resume(ctx context.Context, o control.Order, user string) ([]
 	if len(nodes) == 0 {
 		return nil, c.unknownAlias(o.Alias)
 	}
-	for _, w := range c.works(ctx, o.Alias, nodes) {
+	works := c.works(ctx, o.Alias, nodes)
+	for _, w := range works {
 		for _, h := range cmp.Or(w, &work{}).Hosts { // see refusePause
 			if !c.isRemoved(h) && !slices.ContainsFunc(nodes, func(n roster.Candidate) bool { return n.Address == h }) {
 				nodes = append(nodes, roster.Candidate{Host: roster.Host{Address: h}})
 			}
 		}
 	}
-	done, err := c.sendEach(ctx, nodes, holdArgs{Alias: o.Alias, User: user, End: true, Note: "ended the pause of the database", Hold: state.Hold{Kind: cause.PauseOrder}}, o.DryRun)
+	done, err := c.sendEach(ctx, nodes, holdArgs{Alias: o.Alias, User: user, End: true, Note: "ended the pause of the " + pausedPart(works), Hold: state.Hold{Kind: cause.PauseOrder}}, o.DryRun)
 	steps := []control.Step{{Alias: o.Alias, Text: "the daemons look after the servers again on " + done}}
 	if err != nil {
 		steps = append(steps, control.Step{Alias: o.Alias, Failed: true, Text: "NOT RESUMED on " + strings.ReplaceAll(err.Error(), "\n", "; ") +
@@ -200,12 +238,11 @@ func (c *Commands) sendEach(ctx context.Context, nodes []roster.Candidate, r hol
 	return strings.Join(names, ", "), err
 }
 
-// refusePaused returns the error for a command that would change the servers of a paused database, nil if no living host has a pause.
+// refusePaused returns the error for a command that would change the servers of a paused service, nil if no living host has a pause.
 func (c *Commands) refusePaused(alias string) error {
 	_, paused := c.State.Pause(alias)
-	for _, e := range exclusive.Candidates(c.View(), alias) {
-		m, _ := c.View().Member(e.Owner)
-		paused = paused || m.Status == catalog.Alive && e.Candidate().Paused
+	for _, n := range c.dataNodes(alias) {
+		paused = paused || n.Status == catalog.Alive && n.Paused
 	}
 	if !paused {
 		return nil
@@ -213,7 +250,7 @@ func (c *Commands) refusePaused(alias string) error {
 	return control.Errorf(control.Conflict, "%s is paused, so nothing was changed. mrkmctl why %[1]s shows who works on its servers. To end the pause: mrkmctl resume %[1]s", alias)
 }
 
-// stillTended says for the databases of an alias, or of all (""), what a freeze does not stop.
+// stillTended says for the databases and units of an alias, or of all (""), what a freeze does not stop.
 func (c *Commands) stillTended(ctx context.Context, alias string) (steps []control.Step) {
 	all := map[string]*why.Database{}
 	for _, databases := range c.Databases(ctx) {
@@ -222,6 +259,11 @@ func (c *Commands) stillTended(ctx context.Context, alias string) (steps []contr
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if (alias == "" || alias == name) && all[name] != nil && all[name].Paused == "" {
 			steps = append(steps, control.Step{Alias: name, Text: "that is only about which host is active: the daemons still start, stop and repair its servers. To work on these: mrkmctl pause " + name})
+		}
+	}
+	for _, d := range c.Config().Duties {
+		if _, paused := c.State.Pause(d.Name); (alias == "" || alias == d.Name) && len(d.Units) > 0 && !paused {
+			steps = append(steps, control.Step{Alias: d.Name, Text: "the active host still restarts its units. To work on these: mrkmctl pause " + d.Name})
 		}
 	}
 	return steps

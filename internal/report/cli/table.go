@@ -97,8 +97,8 @@ var table = []group{
 			example: "unfreeze web",
 		}, {
 			word: string(control.Pause), args: "NAME", takes: "json dry-run reason force", run: giveOrder,
-			summary: "leave the servers of a database alone, on all hosts",
-			detail:  "No daemon starts, stops or changes them, and no host takes over. A pause does not end by itself.",
+			summary: "leave a database or units alone, on all hosts",
+			detail:  "No daemon starts, stops or changes a server, and no host takes over. Units still stop if their host loses its lease. A pause does not end by itself.",
 			example: "pause db --reason 'major upgrade'",
 		}, {
 			word: string(control.Resume), args: "NAME", takes: "json dry-run", like: "unpause", run: giveOrder,

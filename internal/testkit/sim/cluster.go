@@ -148,9 +148,10 @@ type Host struct {
 	// addressChanged reports to the running daemon that the machine has other addresses.
 	addressChanged func()
 	running        *process
-	ended          error // the error of a daemon that ended by itself
-	takenOut       bool  // see TakeOut
-	distrusts      bool  // see Distrust
+	ended          error  // the error of a daemon that ended by itself
+	takenOut       bool   // see TakeOut
+	distrusts      bool   // see Distrust
+	answer         Answer // of its last unit
 	// unplugged is since when its network link is down, unreachable that of the VIP only; zero: it is up.
 	unplugged, unreachable time.Time
 	stalled                time.Time // until when its daemon stands still
@@ -342,7 +343,10 @@ func (h *Host) boot() *process {
 			h.mu.Unlock()
 			return &addresses{process: p, host: h, world: &h.c.World, limit: o.Limit, neighbours: neighbours{answered: o.Answered}}
 		},
-		Probe: func(config.HealthCheck) check.Probe {
+		Probe: func(c config.HealthCheck) check.Probe {
+			if probe := h.unitProbe(c); probe != nil {
+				return probe
+			}
 			return func(ctx context.Context) error {
 				h.mu.Lock()
 				slow := h.slow
