@@ -51,7 +51,7 @@ func TestDisks(t *testing.T) {
 	}
 	story("a listed mount", "units: [srv.mount, nginx], fence: watchdog", map[string]string{"srv.mount": srvMount}, func(t *testing.T, l *diskLab) {
 		l.active.shell(t, bindMount)
-		l.movesByReset(t, "/dev/shared is not proved to be free: it is in use by the mount at /mnt/www")
+		l.movesByReset(t, "/dev/shared is not proved to be free: it is in use at /mnt/www")
 	})
 	pulledIn := map[string]string{"srv.mount": srvMount, nginxDropIn: "[Unit]\nRequiresMountsFor=/srv"}
 	story("a pulled-in mount", "units: nginx, fence: watchdog", pulledIn, func(t *testing.T, l *diskLab) {
@@ -63,7 +63,7 @@ func TestDisks(t *testing.T) {
 	story("a server mounts", "units: nginx, fence: watchdog", byServer, func(t *testing.T, l *diskLab) {
 		l.movesCleanly(t)
 		l.active.shell(t, shellOnDisk)
-		l.movesByReset(t, "it is in use by the mount at /srv")
+		l.movesByReset(t, "it is in use at /srv")
 	})
 	script := map[string]string{"disk.service": diskScript}
 	story("half a start", "units: [disk, nginx], fence: watchdog", script, func(t *testing.T, l *diskLab) {

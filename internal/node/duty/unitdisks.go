@@ -251,7 +251,7 @@ func (d unitDisks) proveOne(ctx context.Context, name, device string) error {
 		case m.OnEachHost && !slices.Contains(d.names(), m.Unit):
 			return nil
 		default:
-			where = "by the mount at " + m.Where
+			where = "at " + m.Where
 		}
 	}
 	if user != "" { // that unit stops later, and has to free it
