@@ -17,6 +17,9 @@ import (
 // namePort is where each machine answers each line with its name. The test itself listens there.
 const namePort = "7007"
 
+// quiet turns TCP keepalive off. A firewall that has taken over resets a connection if it hears the server first.
+const quiet = -1
+
 // client is a program on the switch that keeps a connection open.
 type client struct {
 	net.Conn
@@ -55,7 +58,7 @@ func (l *lab) answerAs(name, network string) {
 	for _, protocol := range []string{"tcp4", "tcp6"} {
 		var server net.Listener
 		var err error
-		l.within(network, func() { server, err = net.Listen(protocol, ":"+namePort) })
+		l.within(network, func() { server, err = (&net.ListenConfig{KeepAlive: quiet}).Listen(l.t.Context(), protocol, ":"+namePort) })
 		l.must(err)
 		l.t.Cleanup(func() { server.Close() })
 		go func() {
@@ -74,7 +77,7 @@ func (l *lab) answerAs(name, network string) {
 
 // dial connects from the switch. The kernel of a host answers at any load, so the time is only for a lost packet or two.
 func (l *lab) dial(to string) (c net.Conn, err error) {
-	l.within(l.name, func() { c, err = net.DialTimeout("tcp", to, 4*time.Second) })
+	l.within(l.name, func() { c, err = (&net.Dialer{Timeout: 4 * time.Second, KeepAlive: quiet}).Dial("tcp", to) })
 	return c, err
 }
 
