@@ -107,6 +107,8 @@ alias:
 #        healthy: 2
 #        unhealthy: 2
 #    check: tcp_check 22
+    # a host gives the address away also if this interface has no link
+#    links: eth1
     # if the check fails on all hosts, none has the address
 #    release-unhealthy: true
 #    hook-style: vrrp

@@ -51,6 +51,9 @@ type flags struct {
 	Init initCommand `cmd:"" example:"init --service web --vip 10.0.0.100/24 --check 'tcp_check 80'" help:"configure and start this host; with --join, it joins a cluster"`
 	Dev  struct{}    `cmd:"" help:"run a cluster of three nodes on 127.0.0.x for experiments; it needs neither root nor a configuration"`
 
+	TryChecks   tryCommand `cmd:"" help:"run each check once, and compare the results with those of the running keepalived"`
+	PrintTrials struct{}   `cmd:"" hidden:""`
+
 	InstallInitScript install `cmd:"" help:"install the systemd unit, as murakumo-install-init-script does"`
 
 	DevService struct {
@@ -164,7 +167,7 @@ func parse(args []string) (*commandLine, error) {
 			c.settings = append(c.settings, config.Flag{Key: f.Name, Text: text})
 		}
 	}
-	if c.command != "run" && c.command != "init" && (len(c.settings) > 0 || c.Config.given) {
+	if c.command != "run" && c.command != "init" && (len(c.settings) > 0 || c.Config.given && c.command != "try-checks") {
 		return nil, fmt.Errorf("%s takes no flags", ctx.Selected().Name)
 	}
 	return c, nil

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"murakumo/internal/config/setup"
 	"murakumo/internal/config/setup/keepalived"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/lib/shell"
 )
 
 // initFrom configures this host as its keepalived.conf does. It never stops keepalived, and starts no daemon beside it: two
@@ -28,11 +28,11 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	if err != nil {
 		return err
 	}
-	file, err := readKeepalived(from)
+	file, err := readKeepalived(ctx, from)
 	if err != nil {
 		return err
 	}
-	old, other := running(ctx, path), findKeepalived()
+	old, other := running(ctx, path), int(file.process)
 	here := thisHost(old)
 	tr, err := file.translate(here)
 	if err != nil {
@@ -92,14 +92,10 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	join := "run this:\n\n  " + plan.Join + "\n\nIt asks for the key, which is in " + key.Path + " here.\n"
 	next := "\nThen, on the next host, " + join
 	if change() == setup.Switch {
-		test := "mrkmctl configtest"
-		if path != defaultConfig {
-			test += " " + path
-		}
 		if hasSystemd() {
 			_ = systemctl(ctx, "disable", "murakumo") // the package has enabled it, and a reboot would start both
 		}
-		fmt.Fprintf(std.out, changeOver, test, switchCommand(path, other))
+		fmt.Fprintf(std.out, changeOver, testCommand(path, from), switchCommand(path, other))
 		if hasAll { // it is the last host
 			fmt.Fprint(std.out, "The other hosts can take the address over ten seconds after their start.\n")
 			return nil
@@ -124,6 +120,18 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	return nil
 }
 
+// testCommand returns the commands that have to succeed before keepalived stops.
+func testCommand(path, from string) string {
+	test, try := "mrkmctl configtest", "murakumo try-checks"
+	if path != defaultConfig {
+		test, try = fmt.Sprintf("%s %s", test, shell.Word(path)), fmt.Sprintf("%s -c %s", try, shell.Word(path))
+	}
+	if from != keepalivedConf {
+		try += fmt.Sprintf(" --from %s", shell.Word(from))
+	}
+	return test + " && " + try
+}
+
 // switchCommand returns the command that stops keepalived and starts the daemon, without a pause between the two.
 func switchCommand(path string, pid int) string {
 	switch {
@@ -142,7 +150,7 @@ func startCommand(path string) string {
 	return "systemctl enable --now murakumo"
 }
 
-// changeOver has the check of the configuration, and what stops keepalived and starts the daemon.
+// changeOver has the tests, and what stops keepalived and starts the daemon.
 const changeOver = `
 keepalived still runs here, and this host works as before. To change it over, run:
 
@@ -276,25 +284,4 @@ func listens(peer string, port uint16) bool {
 		conn.Close()
 	}
 	return err == nil
-}
-
-// findKeepalived returns the process ID of a keepalived in the network of this process, 0 if there is none.
-func findKeepalived() int {
-	own, err := os.Readlink("/proc/self/ns/net")
-	if err != nil {
-		return 0
-	}
-	names, _ := filepath.Glob("/proc/[0-9]*/comm")
-	found := 0
-	for _, name := range names {
-		text, err := os.ReadFile(name)
-		if err != nil || strings.TrimSpace(string(text)) != "keepalived" {
-			continue
-		}
-		if network, err := os.Readlink(filepath.Join(filepath.Dir(name), "ns/net")); err == nil && network == own {
-			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
-			found = cmp.Or(min(found, pid), pid) // the first one is the parent of the others
-		}
-	}
-	return found
 }

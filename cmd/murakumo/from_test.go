@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/netip"
@@ -18,7 +19,7 @@ import (
 
 // translated returns the translation of a file for this machine.
 func translated(path string) (keepalived.Translation, error) {
-	file, err := readKeepalived(path)
+	file, err := readKeepalived(context.Background(), path)
 	if err != nil {
 		return keepalived.Translation{}, err
 	}

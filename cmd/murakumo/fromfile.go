@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -30,9 +32,16 @@ type keepalivedFile struct {
 	path       string
 	statements []*keepalived.Statement
 	remarks    []keepalived.Remark
+	start      keepalivedStart
+	process    processID // of keepalived, 0 if none runs
+	// dump asks that process, at the first call.
+	dump func() (*keepalived.Dump, error)
 }
 
-func readKeepalived(path string) (f keepalivedFile, err error) {
+func readKeepalived(ctx context.Context, path string) (keepalivedFile, error) {
+	f := keepalivedFile{path: path, process: findKeepalived(path)}
+	f.start = startOf(ctx, f.process)
+	f.dump = sync.OnceValues(func() (*keepalived.Dump, error) { return f.process.dump(ctx) })
 	text, err := textfile.ReadStream(path, maxKeepalived)
 	if err != nil {
 		return f, err
@@ -40,7 +49,7 @@ func readKeepalived(path string) (f keepalivedFile, err error) {
 	room, excess := maxKeepalived-len(text), ""
 	name, _ := os.Hostname()
 	name, _, _ = strings.Cut(name, ".")
-	statements, remarks := keepalived.Read(keepalived.File{Path: path, Text: text}, name, func(pattern string) (all []keepalived.File) {
+	f.statements, f.remarks = keepalived.Read(keepalived.File{Path: path, Text: text}, cmp.Or(f.start.flags.ID(), name), func(pattern string) (all []keepalived.File) {
 		found, _ := filepath.Glob(pattern)
 		for _, name := range found {
 			switch text, _, err := textfile.Read(name, room); {
@@ -56,20 +65,53 @@ func readKeepalived(path string) (f keepalivedFile, err error) {
 	if excess != "" {
 		return f, fmt.Errorf("%s and the files that it includes are larger than %d MiB: is it right to include %s?", path, maxKeepalived>>20, excess)
 	}
-	return keepalivedFile{path, statements, remarks}, nil
+	return f, nil
+}
+
+// onHost returns a host with the flags of its keepalived.
+func (f keepalivedFile) onHost(host keepalived.Host) keepalived.Host {
+	host.Flags = f.start.flags
+	return host
 }
 
 // translate returns the translation for a host, or an error if it is empty or a remark blocks.
 func (f keepalivedFile) translate(host keepalived.Host) (keepalived.Translation, error) {
-	tr := keepalived.Translate(f.statements, host)
+	tr := keepalived.Translate(f.statements, f.onHost(host))
 	tr.Remarks = slices.Concat(f.remarks, tr.Remarks)
+	if other := f.start.flags.File(); f.path == keepalivedConf && other != "" && !f.start.uses(f.path) {
+		return tr, fmt.Errorf("nothing was changed, because keepalived does not read %s: %s has -f %s. Name that file after --from", f.path, f.start.flags.Source, other)
+	}
 	switch {
 	case tr.Blocked():
 		return tr, blocked(tr, f.path)
 	case tr.Text == "":
 		return tr, fmt.Errorf("%s has no vrrp_instance and no virtual_server that could be translated%s", f.path, said(tr.Remarks))
+	case f.process == 0 || !tr.HasInstances():
+		return tr, nil
 	}
-	return tr, nil
+	remarks, err := f.compare(tr, host)
+	tr.Remarks = append(tr.Remarks, remarks...)
+	return tr, err
+}
+
+// compare returns an error if keepalived runs with this file, and has understood it in another way. A copy differs on purpose, so
+// its differences are advice.
+func (f keepalivedFile) compare(tr keepalived.Translation, host keepalived.Host) ([]keepalived.Remark, error) {
+	dump, err := f.dump()
+	if err != nil {
+		return []keepalived.Remark{{Place: keepalived.Place{File: f.path}, Text: fmt.Sprintf("is not compared with the running keepalived: %v", err)}}, nil
+	}
+	remarks := tr.Differences(dump, host)
+	if blocking := slices.DeleteFunc(slices.Clone(remarks), func(r keepalived.Remark) bool { return !r.Blocks }); len(blocking) > 0 && f.start.uses(f.path) {
+		return nil, fmt.Errorf("nothing was changed, because the translation is not what keepalived does now:\n%s\n\n"+
+			"If the file was edited since keepalived has read it, run systemctl reload keepalived, or undo the edit. Otherwise keepalived ignores a statement, "+
+			"and its log says why: correct or remove that. Then run the same command again. "+
+			"If the translation is what you want, copy the file in its directory, and name the copy after --from", said(blocking))
+	}
+	for i := range remarks {
+		remarks[i].Blocks = false
+	}
+	return remarks, nil
 }
 
 // thisHost returns what a translation has to know about this host. daemon is the configuration of
@@ -81,6 +123,7 @@ func thisHost(daemon *config.Config) keepalived.Host {
 			found, _ := exec.LookPath(name)
 			return found
 		},
+		Resolve: resolved,
 		Group: func(name string) string {
 			u, err := user.Lookup(name)
 			if err != nil {
@@ -128,9 +171,10 @@ func isTaken(at netip.AddrPort, udp bool) bool {
 }
 
 // said returns remarks as further lines of an error.
-func said(remarks []keepalived.Remark) (text string) {
+func said(remarks []keepalived.Remark) string {
+	var text strings.Builder
 	for _, r := range remarks {
-		text += "\n" + r.String()
+		text.WriteString("\n" + r.String())
 	}
-	return text
+	return text.String()
 }

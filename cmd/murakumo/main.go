@@ -106,6 +106,10 @@ func run(ctx context.Context, args []string, std stdio) int {
 		err = c.InstallInitScript.run(std)
 	case c.command == "init":
 		err = c.init(ctx, std)
+	case c.command == "try-checks":
+		err = c.tryChecks(ctx, std)
+	case c.command == printTrialsCommand:
+		err = printTrials(ctx, std)
 	case c.command == "dev":
 		// Closing the terminal also stops the cluster.
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)

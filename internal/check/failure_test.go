@@ -91,7 +91,7 @@ func leaks(t *testing.T) []leak {
 // TestNoTextOfServers: what a server sends is only in the error for `mrkmctl check`.
 func TestNoTextOfServers(t *testing.T) {
 	// These ask no server, or read no text from it. For the greeting of MySQL, see TestNoTextOfGreeting.
-	tested := map[string]bool{"file_check": true, "unit_check": true, "ping_check": true, "tcp_check": true}
+	tested := map[string]bool{"file_check": true, "unit_check": true, "ping_check": true, "process_check": true, "tcp_check": true}
 	for _, l := range leaks(t) {
 		name, _, _ := strings.Cut(l.check, " ")
 		tested[name] = true

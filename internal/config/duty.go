@@ -39,6 +39,8 @@ type Duty struct {
 	UnitRule  failover.HealthRule
 	// Fence reports that the watchdog resets this node if it loses the lease while the units may run.
 	Fence bool
+	// Links are further interfaces that need a link, as those of the VIPs do.
+	Links []string
 	// OnActivate and OnInactivate run when this node becomes active or inactive.
 	OnActivate, OnInactivate Command
 	// With StyleVRRP, OnFault and OnShutdown run in place of OnInactivate when the service fails, or the daemon stops.
@@ -110,6 +112,8 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"Routes of the active node, as for `ip route` ([more](failover.md#routes-and-rules))."},
 	{"rules", of(func(a *aliasEntry) *[]iproute.Rule { return &a.duty.Rules }, ruleList).with(aVIP), "", AtReload,
 		"The same for rules, as for `ip rule`: `from 10.0.0.100 table 100`."},
+	{"links", ofDuty(func(d *Duty) *[]string { return &d.Links }, linkList), "", AtReload,
+		"Further interfaces that the service needs, such as the one to its backends. If one has no link, that counts as for the interface of a VIP."},
 	{"postgres", databaseBlock("postgres", serverKeys), "", AtReload,
 		"The service is a [replicated database](databases.md) of PostgreSQL: the active node has the primary."},
 	{"mysql", databaseBlock("mysql", serverKeys), "", AtReload,

@@ -91,7 +91,7 @@ func parseVIP(text string) (VIP, error) {
 		if _, err := netip.ParsePrefix(words[1]); err == nil {
 			return VIP{}, fmt.Errorf("%s is a second address: separate them with a comma", tree.Quote(words[1]))
 		}
-		if vip.Interface = words[1]; len(vip.Interface) > 127 || strings.Contains(vip.Interface, "/") {
+		if vip.Interface = words[1]; len(vip.Interface) > maxInterfaceName || strings.Contains(vip.Interface, "/") {
 			return VIP{}, fmt.Errorf("%s is not the name of an interface", tree.Quote(vip.Interface))
 		}
 		if strings.Contains(words[1], ":") {

@@ -63,6 +63,10 @@ func (c Call) hide(i int) (shown any, isSecret bool) {
 	switch p := c.sig.Params[i]; {
 	case p.Secret && text != "":
 		return "***", true
+	case p.Type == Process:
+		if words, _ := c.args[i].([]any); len(words) > 1 {
+			return []any{words[0], "***"}, true // an argument may be a password
+		}
 	case p.Type == Path:
 		if path, query, _ := strings.Cut(text, "?"); query != "" {
 			return path + "?***", true

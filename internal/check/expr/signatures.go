@@ -143,6 +143,12 @@ var signatures = []Signature{
 		{Name: "role", Type: Role},
 		{Name: "max_lag", Type: Seconds},
 	}},
+	{"process_check", []Param{
+		{Name: "process", Type: Process, Required: true},
+		{Name: "match", Type: Match, Default: "partial", Named: true},
+		{Name: "min", Type: Count, Default: 1, Named: true},
+		{Name: "max", Type: Count, Named: true},
+	}},
 	{"redis_check", []Param{
 		{Name: "port", Type: Port, Default: 6379},
 		{Name: "host", Type: Host, Default: localhost},

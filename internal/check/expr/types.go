@@ -35,6 +35,9 @@ const (
 	File                     // an absolute path
 	Method                   // an HTTP method
 	Headers                  // lines of an HTTP request, such as 'Accept: text/plain'
+	Process                  // the name of a process, or the words of its command line
+	Match                    // how command lines are compared
+	Count                    // of processes
 )
 
 var types = [...]struct {
@@ -60,6 +63,9 @@ var types = [...]struct {
 	File:         {"an absolute path in quotes", 0, 0, fileProblem},
 	Method:       {"an HTTP method in quotes, such as 'HEAD'", 0, 0, methodProblem},
 	Headers:      {"an array of headers such as ['Accept: text/plain']", 0, 0, nil},
+	Process:      {"a name in quotes, or the words of a command line such as ['/usr/sbin/nginx', '-g']", 0, 0, processProblem},
+	Match:        {"'exact', 'partial' or 'initial'", 0, 0, matchProblem},
+	Count:        {"an integer 0…65535", 0, 65535, nil},
 }
 
 // String describes the type for error messages.
@@ -88,6 +94,9 @@ func (t Type) problem(v any) string {
 	case []any:
 		if t == Statuses {
 			return statusesProblem(v)
+		}
+		if t == Process {
+			return wordsProblem(v)
 		}
 		if t == Headers {
 			return headersProblem(v)

@@ -34,6 +34,16 @@ func (s *Script) LogValue() slog.Value {
 	return slog.StringValue(w.String())
 }
 
+// Lines returns each line as a script of its own.
+func (s *Script) Lines() (all []*Script) {
+	for _, n := range s.lines {
+		line := *s
+		line.lines = []node{n}
+		all = append(all, &line)
+	}
+	return all
+}
+
 func (s *Script) write(w *writer) {
 	for i, n := range s.lines {
 		if i > 0 {

@@ -90,6 +90,7 @@ type Options struct {
 type Manager struct {
 	Options
 	system  system
+	down    downLinks
 	view    viewer
 	changes changes
 	wake    wake.Signal // set when held has changed

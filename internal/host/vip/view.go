@@ -82,13 +82,18 @@ func (v *machineView) with(ip netip.Addr) []address {
 // place returns where to add a virtual IP. link is the interface that it names, 0 if it names none or one that does not exist.
 func (v *machineView) place(vip config.VIP) (at address, link int, ok bool) {
 	if vip.Interface != "" {
-		link = v.indices.get(vip.Interface, func(name string) int {
-			index, _ := v.system.Link(name)
-			return index
-		})
+		link = v.index(vip.Interface)
 	}
 	at, ok = place(vip, link, append(slices.Clip(v.own), v.temporary[vip.Prefix.Addr()]...))
 	return at, link, ok
+}
+
+// index returns the index of an interface, 0 if it does not exist.
+func (v *machineView) index(name string) int {
+	return v.indices.get(name, func(name string) int {
+		index, _ := v.system.Link(name)
+		return index
+	})
 }
 
 func (v *machineView) linkName(link int) string { return v.names.get(link, v.system.LinkName) }

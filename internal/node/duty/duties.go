@@ -94,6 +94,7 @@ type VIPs interface {
 	InterfaceOf(addr netip.Addr) string
 	LinkUp(duties []config.Duty) bool
 	Unreachable(vips []config.VIP) (why string, since time.Time)
+	Unlinked(names []string) (why string, since time.Time)
 	CheckChange(next []config.Duty) error
 	LackingFamily(vips []config.VIP) string
 	Ask(alias string, vips []config.VIP)

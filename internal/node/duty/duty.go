@@ -271,7 +271,7 @@ func (x *Duty) note(e journal.Event, t failover.Transition, why cause.Cause) {
 		entry.Unnoticed = time.Since(last).Seconds()
 		entry.Isolated = x.lostAllWith(why.Node)
 	}
-	if _, since := x.VIPs.Unreachable(x.cfg.Load().VIPs); e == journal.Inactive && !since.IsZero() && (why.Is(cause.Unreachable) || why.Is(cause.Superseded) || why.Is(cause.Unlinked)) {
+	if _, since := x.unreachable(); e == journal.Inactive && !since.IsZero() && (why.Is(cause.Unreachable) || why.Is(cause.Superseded) || why.Is(cause.Unlinked)) {
 		entry.Unnoticed = time.Since(since).Seconds()
 	}
 	if h, held := x.State.Hold(x.name); held && why.Is(cause.Drained) {
@@ -342,7 +342,7 @@ func (x *Duty) describe(at *failover.Situation) (hold cause.Order) {
 	at.Excluded, at.Token = x.Gossip.Excluded(), x.Leases.Token(x.name)
 	at.Holder, at.Stuck = x.Leases.Holder(x.name), at.Token != 0 && !x.Leases.Arbiter.Works()
 	at.Fence = x.Leases.Fence(x.name, x.ownFence())
-	at.Unreachable, at.UnreachableSince = x.VIPs.Unreachable(cfg.VIPs)
+	at.Unreachable, at.UnreachableSince = x.unreachable()
 	at.Expired = x.VIPs.Expired(x.name)
 	if asksNeighbours(cfg) {
 		at.Probe = x.VIPs.Neighbours(x.name, cfg.VIPs)
@@ -400,7 +400,7 @@ func (x *Duty) Probe(wanted bool) {
 	vips := cfg.VIPs
 	if !wanted || !asksNeighbours(cfg) || x.foreign.Load() != nil || len(x.Gossip.Refusing()) > 0 {
 		vips = nil
-	} else if why, _ := x.VIPs.Unreachable(vips); why != "" {
+	} else if why, _ := x.unreachable(); why != "" {
 		vips = nil
 	}
 	x.VIPs.Ask(x.name, vips)

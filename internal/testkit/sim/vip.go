@@ -156,6 +156,9 @@ func (a *addresses) LackingFamily([]config.VIP) string {
 	return ""
 }
 
+// Unlinked reports no fault: a host has only the links of Unreachable.
+func (a *addresses) Unlinked([]string) (why string, since time.Time) { return "", time.Time{} }
+
 // Unreachable reports that the host's link is down, or only that of the VIP.
 func (a *addresses) Unreachable([]config.VIP) (why string, since time.Time) {
 	a.host.mu.Lock()

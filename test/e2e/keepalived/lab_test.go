@@ -29,7 +29,7 @@ type lab struct {
 	sights  []sight // after each event that was played
 }
 
-// host has its own network, processes, name, /etc, /run, /var/lib and /var/log, and no systemd.
+// host has its own network, processes, name, /etc, /run, /tmp, /var/lib and /var/log, and no systemd.
 type host struct {
 	*lab
 	name, address, network, dir string
@@ -143,7 +143,7 @@ func (l *lab) addresses() (holders, takers map[string][]string) {
 const boot = `mount --make-rprivate /
 mount -t overlay overlay -o lowerdir=/etc,upperdir=$1/etc,workdir=$1/work /etc
 mount --bind $1/lib /var/lib; mount --bind $1/log /var/log; mount --bind $3 /usr/local/sbin
-mount -t tmpfs -o mode=755 tmpfs /run; mount -t proc proc /proc; mount -t sysfs -o ro sysfs /sys
+mount -t tmpfs tmpfs /tmp; mount -t tmpfs -o mode=755 tmpfs /run; mount -t proc proc /proc; mount -t sysfs -o ro sysfs /sys
 for folder in /proc/sys/net /proc/sys; do mount --rbind $folder $folder; done; mount -o remount,bind,ro /proc/sys
 hostname $2; echo; exec env --ignore-signal=CHLD sleep infinity`
 

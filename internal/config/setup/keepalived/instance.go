@@ -21,9 +21,12 @@ type instance struct {
 	priority int
 	// silence is after how many seconds without a message another host takes over.
 	silence   float64
+	takesBack bool // whatever nopreempt says
 	nopreempt bool
 	delay     float64
 	vips      []config.VIP
+	listed    []config.VIP // also those that are left out, because they are there twice
+	links     []string     // the interfaces without whose link it has a fault
 	routes    []string
 	rules     []string
 	grouped   bool // in a vrrp_sync_group
@@ -33,10 +36,10 @@ func (t *translator) instance(s *Statement) *instance {
 	i := &instance{Statement: s, link: cmp.Or(s.find("interface"), t.global.find("default_interface")).arg(1)}
 	i.priority = int(t.number(s.find("priority"), 100, bounds{1, ownerPriority}))
 	// keepalived ignores nopreempt and preempt_delay in these.
-	takesBack := strings.EqualFold(s.find("state").peek(1), "MASTER") || i.priority == ownerPriority
+	i.takesBack = strings.EqualFold(s.find("state").peek(1), "MASTER") || i.priority == ownerPriority
 	adverts := t.number(cmp.Or(s.find("down_timer_adverts"), t.global.find("vrrp_down_timer_adverts")), 3, bounds{1, 100})
 	i.silence = adverts * t.number(s.find("advert_int"), 1, bounds{0.2 / adverts, 300 / adverts})
-	if takesBack {
+	if i.takesBack {
 		for _, b := range s.all("nopreempt", "preempt_delay") {
 			t.leave(b, "has no effect with state MASTER or priority 255, so it is left out, as in keepalived")
 		}
@@ -46,6 +49,7 @@ func (t *translator) instance(s *Statement) *instance {
 	for _, v := range entries(s.all("virtual_ipaddress", "virtual_ipaddress_excluded")) {
 		t.vip(i, v)
 	}
+	t.trackPrimary(i)
 	for _, list := range s.all("virtual_routes", "virtual_rules") {
 		if len(i.vips) == 0 && len(list.Block) > 0 {
 			t.refuse(list, "needs a virtual IP in its instance: %s", byScripts)
@@ -53,7 +57,11 @@ func (t *translator) instance(s *Statement) *instance {
 	}
 	for _, r := range entries(s.all("virtual_routes")) {
 		route, err := iproute.ParseRoute(plainWords(r))
+		if route.To.Addr().Is4() && !route.Via.IsValid() {
+			route.Scope = cmp.Or(route.Scope, "global") // unlike ip route, keepalived does not choose link
+		}
 		i.routes = t.withRoute(i.routes, r, route.String, err)
+		i.needLink(route.Dev, r)
 	}
 	for _, r := range entries(s.all("virtual_rules")) {
 		text := plainWords(r)
@@ -62,6 +70,7 @@ func (t *translator) instance(s *Statement) *instance {
 		}
 		rule, err := iproute.ParseRule(text)
 		i.rules = t.withRoute(i.rules, r, rule.String, err)
+		i.needLink(rule.Iif, r)
 	}
 	return i
 }
@@ -129,23 +138,30 @@ func hostOf(text string) (netip.Addr, bool) {
 	return a, err == nil && a.Zone() == ""
 }
 
-// vip adds an address. keepalived takes one without a length for a subnet of its own.
-func (t *translator) vip(i *instance, s *Statement) {
-	prefix, err := netip.ParsePrefix(s.Words[0])
-	if err != nil {
-		a, err := netip.ParseAddr(s.Words[0])
-		if err != nil || a.Zone() != "" {
-			t.refuse(s, "is no address: write it as 10.0.0.100/24")
-			return
-		}
-		prefix = netip.PrefixFrom(a, a.BitLen())
+// prefixOf returns an address with its subnet. keepalived takes one without a length for a subnet of its own.
+func prefixOf(text string) (netip.Prefix, bool) {
+	if prefix, err := netip.ParsePrefix(text); err == nil {
+		return prefix, true
 	}
+	a, err := netip.ParseAddr(text)
+	return netip.PrefixFrom(a, a.BitLen()), err == nil && a.Zone() == ""
+}
+
+// vip adds an address.
+func (t *translator) vip(i *instance, s *Statement) {
+	prefix, ok := prefixOf(s.Words[0])
+	if !ok {
+		t.refuse(s, "is no address: write it as 10.0.0.100/24")
+		return
+	}
+	v := config.VIP{Prefix: prefix, Interface: cmp.Or(s.value("dev"), i.link)}
+	i.listed = append(i.listed, v)
+	i.needLink(v.Interface, s)
 	if slices.Contains(t.VIPs, prefix.Addr()) {
 		t.leave(s, "is there already: the second one is left out")
 		return
 	}
 	s.use()
-	v := config.VIP{Prefix: prefix, Interface: cmp.Or(s.value("dev"), i.link)}
 	if label := s.value("label"); label != "" {
 		switch with, err := v.WithLabel(label); {
 		case err != nil:
@@ -194,6 +210,8 @@ type alias struct {
 	Statement *Statement
 	name      string
 	members   []*instance
+	links     []string // of track_interface, without a weight
+	watched   []watched
 	checks    []check
 	ranking   []check // those with a weight
 	// scripts run when this host enters a state, by the key of their hook.
@@ -243,11 +261,9 @@ func (a *alias) priorityOf(i *instance) string {
 	return strconv.Itoa(i.priority)
 }
 
-var trackers = []string{"track_script", "track_interface", "track_process", "track_file"}
-
 func (t *translator) single(i *instance) *alias {
 	a := &alias{Statement: i.Statement, members: []*instance{i}, scripts: map[string][]command{}}
-	t.track(a, i.all(trackers...), i.priority != ownerPriority)
+	t.track(a, i.Statement, i.link, i.priority != ownerPriority)
 	t.hooks(a, i.Statement, "INSTANCE", a.priorityOf(i))
 	return a
 }
@@ -271,10 +287,10 @@ func (t *translator) group(s *Statement, instances map[string]*instance) *alias 
 		return nil
 	}
 	weighs := a.members[0].priority != ownerPriority
-	t.track(a, s.all(trackers...), weighs)
+	t.track(a, s, "", weighs)
 	weighs = s.find("sync_group_tracking_weight").use() && weighs
 	for _, i := range a.members {
-		t.track(a, i.all(trackers...), weighs)
+		t.track(a, i.Statement, i.link, weighs)
 	}
 	for _, i := range a.members {
 		if first := a.members[0]; i.priority != first.priority || i.nopreempt != first.nopreempt {

@@ -26,6 +26,7 @@ var testHost = Host{
 		}
 		return "/usr/bin/" + program
 	},
+	Resolve: func(path string) string { return path },
 	Group:   func(user string) string { return map[string]string{"nobody": "nogroup"}[user] },
 	Examine: func([]string) error { return nil },
 	Own:     func(a netip.Addr) bool { return a == netip.MustParseAddr("10.0.0.1") },

@@ -62,8 +62,11 @@ var umaskBits = map[string]uint64{
 	"IRUSR": 0o400, "IWUSR": 0o200, "IXUSR": 0o100, "IRGRP": 0o40, "IWGRP": 0o20, "IXGRP": 0o10, "IROTH": 0o4, "IWOTH": 0o2, "IXOTH": 0o1,
 }
 
-// umask returns the umask of the file for a shell, "" if scripts get the default.
+// umask returns the umask of the command line or the file for a shell, "" if scripts get the default.
 func (t *translator) umask() string {
+	if mask, err := strconv.ParseUint(t.host.Flags.values["umask"], 0, 9); err == nil {
+		return fmt.Sprintf("%03o", mask)
+	}
 	s := t.global.find("umask")
 	if s == nil {
 		return ""

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -33,15 +34,19 @@ type reader struct {
 	text    int // bytes of the lines
 	tree    builder
 	remarks []Remark
-	full    bool
+	full    bool // nothing more is read
 }
 
-// Read returns the statements of a file and of those that it includes. id is the name of the host without its domain:
-// lines such as "@server-1 priority 150" are for the host with that name. include returns the files that match a pattern.
+// Read returns the statements of a file and of those that it includes. Lines such as "@server-1 priority 150" count
+// only with that id. include returns the files that match a pattern.
 func Read(f File, id string, include func(pattern string) []File) ([]*Statement, []Remark) {
 	r := &reader{include: include, id: id, defined: map[string]string{"_INSTANCE": id, "_HASH": string(hash), "_BANG": string(bang)}}
 	r.file(f, 0)
-	return r.tree.finish(), append(r.remarks, r.tree.remarks...)
+	statements, mistake := r.tree.finish()
+	if mistake != nil && !slices.ContainsFunc(r.remarks, func(r Remark) bool { return r.Blocks }) { // lost lines can have the brace
+		return nil, []Remark{*mistake}
+	}
+	return statements, merged(r.remarks)
 }
 
 // lose is remark for lines that are not read: nobody knows what they would have meant.
@@ -180,6 +185,7 @@ func (r *reader) line(text string, at Place, depth int) {
 		return
 	}
 	r.tree.add(text, at)
+	r.full = r.tree.mistake != nil
 }
 
 // replace replaces the parameters that are defined. Others stay, as in keepalived: they may belong to a script.

@@ -1,6 +1,7 @@
 package keepalived
 
 import (
+	"regexp"
 	"strings"
 )
 
@@ -38,7 +39,7 @@ type builder struct {
 	top     Statement
 	open    []*Statement // blocks that are not closed yet
 	last    *Statement   // of its block; a { on the next line belongs to it
-	remarks []Remark
+	mistake *Remark      // the first brace that is wrong
 }
 
 func (b *builder) block() *Statement {
@@ -51,6 +52,9 @@ func (b *builder) block() *Statement {
 // maxOpen is how many blocks may be within each other. keepalived needs five.
 const maxOpen = 50
 
+// password matches a line whose braces belong to a password.
+var password = regexp.MustCompile(`^auth_pass\s+\S+$`)
+
 // add reads a line without a comment.
 func (b *builder) add(line string, at Place) {
 	var words []string
@@ -62,15 +66,23 @@ func (b *builder) add(line string, at Place) {
 			words = nil
 		}
 	}
-	for _, t := range tokens(line) {
+	all := tokens(line)
+	if password.MatchString(line) {
+		all = []token{{text: "auth_pass"}, {text: "…"}}
+	}
+	for _, t := range all {
 		switch {
 		case !t.brace:
 			words = append(words, t.text)
 		case t.text == "{":
 			end()
-			if b.last == nil || b.last.hasBlock || len(b.open) == maxOpen {
-				b.remarks = append(b.remarks, Remark{Place: at, Text: "a { without a statement before it is ignored"})
-				continue
+			if b.last == nil || b.last.hasBlock {
+				b.fail(at, "", "this { has no statement before it")
+				return
+			}
+			if len(b.open) == maxOpen {
+				b.fail(at, "", "too many blocks are within each other, so a } is missing above")
+				return
 			}
 			b.last.hasBlock = true
 			b.open = append(b.open, b.last)
@@ -79,8 +91,8 @@ func (b *builder) add(line string, at Place) {
 			end()
 			b.last = nil
 			if len(b.open) == 0 {
-				b.remarks = append(b.remarks, Remark{Place: at, Text: "a } without a { before it is ignored: look whether the blocks above are right"})
-				continue
+				b.fail(at, "", "this } closes no block, so it or one above is too many, or a { is missing")
+				return
 			}
 			b.open = b.open[:len(b.open)-1]
 		}
@@ -88,12 +100,18 @@ func (b *builder) add(line string, at Place) {
 	end()
 }
 
-// finish returns the statements.
-func (b *builder) finish() []*Statement {
-	for _, s := range b.open {
-		b.remarks = append(b.remarks, Remark{Place: s.At, Statement: s.Words[0], Text: "the block has no }: look whether the statements below it belong to it"})
+// fail notes a wrong brace. keepalived reads on after one, but which block a statement then belongs to is a guess.
+func (b *builder) fail(at Place, statement, text string) {
+	b.mistake = &Remark{Place: at, Statement: statement, Blocks: true,
+		Text: text + ": correct the braces. keepalived only logs this mistake, and may ignore statements near it"}
+}
+
+// finish returns the statements, or else the wrong brace.
+func (b *builder) finish() ([]*Statement, *Remark) {
+	if s := b.block(); b.mistake == nil && len(b.open) > 0 {
+		b.fail(s.At, s.Words[0], "this block or one within it has no }")
 	}
-	return b.top.Block
+	return b.top.Block, b.mistake
 }
 
 // token is a word, or a brace.

@@ -2,13 +2,11 @@ package keepalived
 
 import (
 	"cmp"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"murakumo/internal/check/expr"
-	"murakumo/internal/config"
 )
 
 // check is a part of the check of an alias, with the times of keepalived.
@@ -24,23 +22,34 @@ type check struct {
 // maxWeight is the greatest weight that only changes a priority.
 const maxWeight = 253
 
-// track adds what track_script and others watch. weighs reports that weights count. They do not for the priority 255, and in
-// an instance of a group, unless that asks for it.
-func (t *translator) track(a *alias, tracked []*Statement, weighs bool) {
-	for _, list := range tracked {
+// track adds what track_script and others watch in an instance or a group. own is the interface of the instance. weighs reports
+// that weights count. They do not for the priority 255, and in an instance of a group, unless that asks for it.
+func (t *translator) track(a *alias, in *Statement, own string, weighs bool) {
+	seen := map[string]bool{}
+	for _, list := range in.all("track_script", "track_interface", "track_process", "track_file") {
 		list.use()
 		kind := strings.TrimPrefix(list.Words[0], "track_")
 		for _, s := range list.Block {
 			name := s.arg(0)
 			of := t.definition(kind, name)
-			if kind == "interface" && slices.ContainsFunc(a.vips(), func(v config.VIP) bool { return v.Interface == name }) {
-				continue // the link of a virtual IP is always watched
+			if seen[kind+" "+name] {
+				t.leave(s, "is there twice, so the second one is left out, as in keepalived")
+				continue
+			}
+			seen[kind+" "+name] = true
+			if kind == "interface" && (name == own || slices.Contains(a.trackedLinks(), name)) {
+				if s.option("weight") > 0 {
+					t.leave(s, "has no effect, as in keepalived: the instance is on this interface, or needs its link anyway")
+				}
+				continue
 			}
 			c, reverse := check{interval: 1, rise: 1, fall: 1, at: s}, false
 			c.weight, reverse = t.weight(s, of, kind)
 			if !weighs && c.weight != 0 {
-				// keepalived makes a fault of an interface in a group, and of a file with the default weight.
-				if kind == "interface" && a.members[0].priority != ownerPriority || kind == "file" && c.weight == 1 {
+				// keepalived makes a fault of an interface in a group, and of a file with the default weight. So it
+				// does of all that a group with the priority 255 tracks.
+				isGroup := in.Words[0] == "vrrp_sync_group"
+				if isGroup || kind == "interface" && a.members[0].priority != ownerPriority || kind == "file" && c.weight == 1 {
 					c.weight = 0
 				} else {
 					t.leave(s, "has a weight in an instance of a group or with the priority 255, so it is left out, as in keepalived")
@@ -53,7 +62,10 @@ func (t *translator) track(a *alias, tracked []*Statement, weighs bool) {
 			if of != nil {
 				t.tracked[of], of.explained = true, false
 			}
+			source := watched{kind, name, c.weight, reverse}
 			switch {
+			case source.isLink():
+				a.links = append(a.links, name)
 			case kind == "interface":
 				c.text = t.program("grep", "-qx", "1", "/sys/class/net/"+name+"/carrier")
 			case of == nil:
@@ -75,6 +87,7 @@ func (t *translator) track(a *alias, tracked []*Statement, weighs bool) {
 				c.text, c.weight, c.rise, c.fall = negated(c.text), -c.weight, c.fall, c.rise
 			}
 			a.addCheck(c)
+			a.watched, t.sources[c.text] = append(a.watched, source), append(t.sources[c.text], source)
 		}
 	}
 }
@@ -133,6 +146,7 @@ func (t *translator) script(s *Statement, c *check) {
 	c.every, c.initFail = s.find("interval"), s.find("init_fail")
 	c.interval, c.timeout = t.number(c.every, 1, checkTimes), t.number(s.find("timeout"), 0, bounds{0, checkTimes.most})
 	c.rise, c.fall = int(t.number(s.find("rise"), 1, counts)), int(t.number(s.find("fall"), 1, counts))
+	t.note(s, "script "+s.peek(1), "times", describeTimes(*c))
 	if m := openPort.FindStringSubmatch(text); m != nil {
 		c.text = "tcp_check " + m[2]
 		if m[1] != "127.0.0.1" && m[1] != "localhost" {
@@ -140,27 +154,10 @@ func (t *translator) script(s *Statement, c *check) {
 		}
 		return
 	}
+	t.noteCommand(line, "script "+s.peek(1), "command")
 	cmd := t.command(line, s.find("user"), 1)
 	t.examine(line, cmd, "let it end with exit 1 there, which moves the address")
 	c.text = t.scriptCheck(cmd)
-}
-
-// process reads a vrrp_track_process.
-func (t *translator) process(s *Statement, c *check) {
-	words := s.find("process").from(1)
-	if len(words) == 0 || words[0] == "" {
-		t.leave(s, "has no process, so it is left out")
-		return
-	}
-	if s.find("full_command").use() || len(words) > 1 {
-		c.text = t.program("pgrep", "-xf", regexp.QuoteMeta(strings.Join(words, " ")))
-	} else {
-		name := path.Base(words[0])
-		c.text = t.program("pgrep", "-x", regexp.QuoteMeta(name[:min(len(name), 15)])) // the kernel keeps 15 characters
-	}
-	if q := s.find("quorum"); q != nil && q.arg(1) != "1" {
-		t.leave(q, "is not translated: one process is enough")
-	}
 }
 
 // trackFile reads a vrrp_track_file. keepalived multiplies its number by the weight, and a rank check only succeeds or fails.

@@ -13,6 +13,8 @@ import (
 type Host struct {
 	// Find returns the full path of a program without one, "" if the host does not have it.
 	Find func(program string) string
+	// Resolve returns a path without symbolic links.
+	Resolve func(path string) string
 	// Group returns the main group of a user, "" if the host does not have the user.
 	Group func(user string) string
 	// Own reports whether an address is on this host now.
@@ -25,6 +27,8 @@ type Host struct {
 	Examine func(command []string) error
 	// Cluster is what the hosts have that changed over before this one.
 	Cluster Cluster
+	// Flags are those of keepalived.
+	Flags Flags
 }
 
 // Translation is the configuration for a host that follows from its keepalived.conf.
@@ -39,6 +43,11 @@ type Translation struct {
 	Unneeded  []string // the short form of remarks: statements without a meaning here
 	// ScriptDifferences are what the scripts of the file can notice after the change-over.
 	ScriptDifferences []string
+
+	// For the comparison with a running keepalived:
+	facts      []fact
+	interfaces []string             // that the instances name
+	sources    map[string][]watched // of each line of a check
 }
 
 // Blocked reports whether a remark prevents the change-over.
@@ -63,7 +72,9 @@ type translator struct {
 // Translate returns the configuration that replaces the statements.
 func Translate(statements []*Statement, host Host) Translation {
 	reset(statements)
-	t := &translator{host: host, file: &Statement{Block: statements}, global: &Statement{}, defined: map[string]*Statement{}, names: map[string]bool{}, tracked: map[*Statement]bool{}}
+	t := &translator{host: host, global: &Statement{}, defined: map[string]*Statement{}, names: map[string]bool{}, tracked: map[*Statement]bool{}}
+	t.sources = map[string][]watched{}
+	t.file = &Statement{Block: t.withFlags(statements)}
 	for _, s := range t.file.all("global_defs") {
 		s.use()
 		t.global.Block = append(t.global.Block, s.Block...)
@@ -71,7 +82,7 @@ func Translate(statements []*Statement, host Host) Translation {
 	for _, s := range t.file.all("vrrp_script", "vrrp_track_process", "track_process", "vrrp_track_file", "track_file", "virtual_server_group") {
 		t.defined[strings.TrimPrefix(strings.TrimPrefix(s.Words[0], "vrrp_"), "track_")+" "+s.peek(1)] = s
 	}
-	t.findPlaceholders(statements)
+	t.findPlaceholders(t.file.Block)
 
 	var instances []*instance
 	byName := map[string]*instance{}
@@ -93,6 +104,7 @@ func Translate(statements []*Statement, host Host) Translation {
 			aliases = append(aliases, t.single(i))
 		}
 	}
+	t.noteAliases(aliases)
 	t.join(aliases)
 	servers := slices.DeleteFunc(t.file.all("virtual_server"), func(s *Statement) bool { return t.ownService(s, aliases) })
 

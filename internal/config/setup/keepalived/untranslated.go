@@ -48,7 +48,6 @@ var advice = byKeyword(map[string]string{
 	"shutdown_script":        "is not translated: run it with ExecStopPost= (systemctl edit murakumo)",
 	"vrf":                    "is not translated: write the interface of the VRF after the address in vip",
 	"no_accept":              "is not translated: the active host accepts connections to the virtual IP, unless its firewall refuses them",
-	"dont_track_primary":     "is not translated: a host whose interface has no link gives the address away",
 	"lvs_sync_daemon lvs_sync_daemon_interface":                                                                                    "is not translated: connections through the load balancer end when the address moves",
 	"notify_fifo vrrp_notify_fifo lvs_notify_fifo":                                                                                 "is not translated: mrkmctl watch --json prints the changes",
 	"quorum_up quorum_down notify_up notify_down notify_fifo_script vrrp_notify_fifo_script lvs_notify_fifo_script":                "is not called: let mrkmctl watch --json start it, if you need it",

@@ -70,11 +70,12 @@ func (t *translator) aliases(w *writer, all []*alias) {
 			w.field(pad, "routes", one(routes), "")
 			w.field(pad, "rules", one(rules), "")
 		}
+		w.field(pad, "links", one(a.furtherLinks()), "")
 		w.field(pad, "rank", seconds(float64(first.priority), 0), "")
 		a.writeRanking(w, pad)
 		w.field(pad, "preempt", seconds(a.preempt(), 0), "this host takes over from one with a lower rank")
 		t.check(w, pad, a)
-		if len(a.checks)+len(a.scripts["on-fault"]) > 0 {
+		if len(a.checks)+len(a.furtherLinks())+len(a.scripts["on-fault"]) > 0 {
 			w.field(pad, "release-unhealthy", tree.PlainText("true"), "also if no host can take over")
 		}
 		for _, state := range states {

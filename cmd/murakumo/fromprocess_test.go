@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/testkit/needs"
+)
+
+// Only a dump counts that its owner has written after the question.
+func TestAwaitDump(t *testing.T) {
+	const dump = " VRRP Instance = web\n------< Interfaces >------\n"
+	write := func(name string) error { return os.WriteFile(name, []byte(dump), 0o600) }
+	nothing := func(string) error { return nil }
+	for name, c := range map[string]struct {
+		before, asked func(name string) error
+		otherOwner    uint32
+		counts        bool
+	}{
+		"new":             {before: nothing, asked: write, counts: true},
+		"replaced":        {before: write, asked: func(name string) error { return errors.Join(write(name+"x"), os.Rename(name+"x", name)) }, counts: true},
+		"stale":           {before: write, asked: nothing},
+		"of another user": {before: nothing, asked: write, otherOwner: 1},
+		"open to others":  {before: nothing, asked: func(name string) error { return errors.Join(write(name), os.Chmod(name, 0o666)) }},
+		"a symbolic link": {before: nothing, asked: func(name string) error { return errors.Join(write(name+"x"), os.Symlink(name+"x", name)) }},
+		"a hard link":     {before: nothing, asked: func(name string) error { return errors.Join(write(name+"x"), os.Link(name+"x", name)) }},
+	} {
+		folder := t.TempDir()
+		file := filepath.Join(folder, "keepalived.data")
+		if err := c.before(file); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			d, err := awaitDump(ctx, folder, uint32(os.Geteuid())+c.otherOwner, func() error { return c.asked(file) })
+			if (d != nil) != c.counts || !c.counts && !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s: got %v, %v", name, d, err)
+			}
+		})
+	}
+}
+
+// A process that only has the name of keepalived gets no signal.
+func TestOnlyKeepalivedIsAsked(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keepalived")
+	if err := os.Symlink("/bin/sh", path); err != nil {
+		t.Fatal(err)
+	}
+	cmd := needs.Server(path, "-c", "trap 'exit 1' USR1; echo; read line")
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	_, readErr := out.Read(make([]byte, 1))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // no dump will come
+	if _, err := processID(cmd.Process.Pid).dump(ctx); err == nil || !strings.Contains(err.Error(), "was not asked") {
+		t.Errorf("got %v", err)
+	}
+	_, writeErr := in.Write([]byte("\n"))
+	if err := errors.Join(readErr, writeErr, cmd.Wait()); err != nil {
+		t.Errorf("the process: %v", err)
+	}
+}
+
+func TestConfiguredFlags(t *testing.T) {
+	unit := func(args string) string {
+		return "ExecStart={ path=/usr/sbin/keepalived ; argv[]=/usr/sbin/keepalived " + args + " ; ignore_errors=no ; pid=0 }\n"
+	}
+	const debian, redHat = "/etc/default/keepalived", "/etc/sysconfig/keepalived"
+	for _, c := range []struct{ unit, file, text, want string }{
+		{"", debian, "#DAEMON_ARGS=\"-i old\"\nDAEMON_ARGS=\"-D \\\n-i main\"\n", "main"},
+		{"", redHat, "KEEPALIVED_OPTIONS='-i main'\n", "main"},
+		{unit("-n $DAEMON_ARGS") + "Environment=\nEnvironmentFiles=" + debian + " (ignore_errors=yes)\n", debian, "DAEMON_ARGS=-imain\n", "main"},
+		{unit("-n $ARGS") + "Environment=A=1 \"ARGS=-i main\"\n", "", "", "main"},
+		{unit("-i main"), debian, "DAEMON_ARGS=\"-i unused\"\n", "main"},
+		{unit("-n $DAEMON_ARGS"), "", "", ""},
+	} {
+		if got := configuredFlags(c.unit, func(path string) string { return map[string]string{c.file: c.text}[path] }).ID(); got != c.want {
+			t.Errorf("%q and %q: got %q, want %q", c.unit, c.text, got, c.want)
+		}
+	}
+}
