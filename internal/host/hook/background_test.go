@@ -11,10 +11,10 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// service returns a script that waits for the file begin, prints more than the pipes hold, and creates the file done.
+// service returns a script that waits for the file begin, prints more than the pipes hold, and writes its status to the file done.
 func service(dir string) string {
 	return "cd " + dir + "; touch ready; until test -e begin || ! test -e ready; do sleep 0.05; done\n" +
-		"head -c 1000000 /dev/zero && head -c 1000000 /dev/zero >&2 && touch done"
+		"head -c 1000000 /dev/zero && head -c 1000000 /dev/zero >&2; echo $? >status; mv status done"
 }
 
 func awaitFile(t *testing.T, dir, name string) {
@@ -31,6 +31,9 @@ func survivesOutput(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	awaitFile(t, dir, "done")
+	if status := readFile(t, filepath.Join(dir, "done")); status != "0\n" {
+		t.Errorf("its output has failed with the status %s", status)
+	}
 }
 
 func TestServiceSurvivesItsOutput(t *testing.T) {
