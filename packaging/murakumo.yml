@@ -366,6 +366,8 @@ proxy:
 
 # The pid file is in run/ below it, the state in lib/murakumo/.
 #working-dir: /var
+# The device for fence: watchdog, or a link to it. mrkmctl test-fence tests it by a reset.
+#watchdog: /dev/watchdog0
 # The duties of a daemon that is stopped: release hands them to other hosts. keep leaves
 # everything in place for a daemon that starts again within gossip-node-lifetime, as
 # murakumo -d restart always does.

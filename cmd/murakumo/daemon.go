@@ -17,11 +17,16 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/host/reset"
 	"murakumo/internal/lib/handover"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
+	"murakumo/internal/node/duty"
 	"murakumo/internal/node/logging"
 )
+
+// ownMachine is what the daemon resets if its watchdog fails to. The tests of this package, which run main, remove it.
+var ownMachine duty.Machine = reset.ThisMachine()
 
 // runDaemon runs one node until ctx ends. parent is the start command that waits for it,
 // nil in the foreground. SIGHUP reopens the log and reloads the file, with the same flags.
@@ -72,7 +77,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 		return err
 	}
 	defer removePID()
-	n, err := node.New(cfg, node.Env{Log: log, Output: output, Previous: previous}, version)
+	n, err := node.New(cfg, node.Env{Log: log, Output: output, Previous: previous, Machine: ownMachine}, version)
 	if err != nil {
 		return err
 	}

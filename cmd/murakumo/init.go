@@ -89,6 +89,9 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
+	if err := c.Init.checkWatchdog(cfg); err != nil {
+		return err
+	}
 	if err := own.verify(cfg); err != nil {
 		return err
 	}

@@ -56,10 +56,15 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 			return fmt.Errorf("nothing was changed, because the unit %s only groups other units, and its state does not show whether they run. Give --unit those that you need: %s", u.Name, u.Parts)
 		}
 	}
+	return nil
+}
+
+// checkWatchdog returns an error if this host lacks the watchdog for --fence.
+func (c *initCommand) checkWatchdog(cfg *config.Config) error {
 	if c.Fence == "" {
 		return nil
 	}
-	if _, err := watchdog.First().Examine(); err != nil {
+	if _, err := watchdog.At(cfg.WatchdogDevice()).Examine(); err != nil {
 		return fmt.Errorf("nothing was changed, because this host has no watchdog for --fence: %w. Load the driver of its watchdog, or softdog, without nowayout", err)
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	ownMachine = nil // no test may reset the machine that runs it
 	testscript.Main(m, map[string]func(){"murakumo": main, installName: main, "mrkmctl": main})
 }
 

@@ -46,6 +46,7 @@ type Config struct {
 	Socket      string
 	WorkingDir  string
 	Daemon      string // one of DaemonCommands; "": the daemon itself, in the foreground
+	Watchdog    string // see WatchdogDevice
 	OnStop      OnStop
 	OnStart     Command
 	HookTimeout time.Duration

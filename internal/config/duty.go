@@ -190,6 +190,12 @@ func (c *Config) HasVIP(a netip.Addr) bool {
 	})
 }
 
+// FirstWatchdog is the default of the key watchdog.
+const FirstWatchdog = "/dev/watchdog0"
+
+// WatchdogDevice returns the path of the watchdog for aliases with a fence.
+func (c *Config) WatchdogDevice() string { return cmp.Or(c.Watchdog, FirstWatchdog) }
+
 // HasFence reports whether an alias has a fence.
 func (c *Config) HasFence() bool {
 	return slices.ContainsFunc(c.Duties, func(d Duty) bool { return d.Fence })

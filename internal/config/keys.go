@@ -77,6 +77,8 @@ var topKeys = []key[Config]{
 		"What this command does with the daemon in the background, as `-d`. Without it, it is the daemon itself, in the foreground."},
 	{"working-dir", of(func(c *Config) *string { return &c.WorkingDir }, absolutePath).also(workingDirFromInit), "", AtStart,
 		"The pid file is in `run/` below it, the state in `lib/murakumo/`. The default is `/var`; for other users than root it is systemd's `$STATE_DIRECTORY`, if there is one."},
+	{"watchdog", of(func(c *Config) *string { return &c.Watchdog }, absolutePath), "", AtReload,
+		"The device for `fence: watchdog`, or a link to it. The default is `/dev/watchdog0`. An active host keeps its armed device until its units have stopped ([more](fence.md#the-watchdog))."},
 	{"on-stop", of(func(c *Config) *OnStop { return &c.OnStop }, ordinal[OnStop](onStop...)), "release", AtReload,
 		"`release` hands the duties to other nodes when the daemon stops; `keep` leaves everything in place for a daemon that starts again within `gossip-node-lifetime`."},
 	{"log-path", of(func(c *Config) *string { return &c.Log.Path }, absolutePath), "", AtReload,

@@ -41,6 +41,7 @@ var keyCases = map[string]struct {
 	"tls-key":                {"/etc/tls.key", `TLS.Key = "/etc/tls.key"`, "/etc/murakumo.key", "failed to find any PEM data in key input", "tls.key"},
 	"daemon":                 {"Restart", `Daemon = "restart"`, "", "", "run"},
 	"working-dir":            {"/srv/m", `WorkingDir = "/srv/m"`, "", "", "var"},
+	"watchdog":               {"/dev/watchdog1", `Watchdog = "/dev/watchdog1"`, "", "", "watchdog1"},
 	"on-stop":                {"keep", `OnStop = keep`, "", "", "stay"},
 	"log-path":               {"/var/log/m.json", "Log.JSON = true", "", "", "[a]"},
 	"log-level":              {"FATAL", "Log.Level = ERROR+4", "", "", "loud"},

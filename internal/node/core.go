@@ -70,9 +70,13 @@ type Env struct {
 	Hook hook.Executor
 	// Program runs verify and the program of a cloud; nil: real processes.
 	Program duty.Program
-	// Systemd operates units, and Watchdog resets this machine; nil: the real ones.
+	// Systemd operates units, and Watchdog returns the watchdog at a path; nil: the real ones.
 	Systemd  duty.UnitManager
-	Watchdog duty.Watchdog
+	Watchdog func(path string) duty.Watchdog
+	// Machine is reset if the watchdog fails to do that; nil: nothing is. Only the daemon's main package passes the real one.
+	Machine duty.Machine
+	// Boot identifies this boot of the machine; "": the kernel's ID.
+	Boot string
 	// Disks are the block devices of this machine; nil: the real ones.
 	Disks duty.Disks
 	// Started keeps the list of started units; nil: a file in /run.
@@ -227,12 +231,17 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Elsewhere: c.whereServed,
 		IsDeaf:    members.IsDeaf,
 	})
+	watchdogAt := env.Watchdog
+	if watchdogAt == nil {
+		watchdogAt = func(path string) duty.Watchdog { return watchdog.At(path) }
+	}
 	duties := duty.New(duty.Options{
 		Self: self, Log: c.log, Catalog: c.cat, State: c.state, Records: c.records, Gossip: members, Peers: peers,
 		Hooks: hooks, Notices: notices, Journal: c.journal, VIPs: vips, Routes: route.New(c.log), Leases: leases,
 		Config: c.config, Program: env.Program, Probe: probes, Nearest: cmp.Or(env.Nearest, failover.Nearest), Changed: addressChanged, Act: c.act,
 		NewServer: env.NewServer, Look: look, HoldsChanged: c.excluded, Disks: cmp.Or[duty.Disks](env.Disks, new(disk.Devices)),
-		Systemd: cmp.Or[duty.UnitManager](env.Systemd, systemd.Client{}), Watchdog: cmp.Or[duty.Watchdog](env.Watchdog, watchdog.First()),
+		Systemd:  cmp.Or[duty.UnitManager](env.Systemd, systemd.Client{}),
+		Watchdog: watchdogAt, Machine: cmp.Or[duty.Machine](env.Machine, duty.NoMachine{}), Boot: cmp.Or(env.Boot, state.BootID()),
 		Started: started.Open(cmp.Or[started.Store](env.Started, started.FileOf(filepath.Dir(c.state.Path))), c.log),
 	})
 	duties.InheritUnits(cfg)
@@ -308,6 +317,7 @@ func (c *Core) allParts() []part {
 		{in: looks, run: c.WatchLinks},
 		{in: looks, run: c.FollowChecks},
 		{in: looks, run: c.CarryOutOrders},
+		{in: looks, run: c.AllowFenceTests},
 		{in: looks, run: c.observer.Run, reload: always(c.observer.Apply), problems: c.observer.Problems},
 		{in: serves, run: c.tester.Run, reload: always(c.tester.Apply)},
 		{in: serves, run: c.WatchMachine, reload: always(func(*config.Config) { c.Changed.Set() })},

@@ -183,7 +183,7 @@ var parts = []part{
 		steps: []step{{packages: e2e, only: followTests, flags: words("-parallel 2")}},
 	},
 	{
-		name: "guests", summary: "NFS on DRBD in virtual machines with watchdogs: the guide, and a client that writes through faults",
+		name: "guests", summary: "NFS on DRBD in virtual machines with watchdogs: the guide, a client that writes through faults, and a dead watchdog",
 		downloads: [][]string{words("test/sandbox/guest")},
 		steps:     []step{{packages: words("./test/e2e/guests"), flags: words("-v")}},
 	},

@@ -23,6 +23,8 @@ type Hold struct {
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	// Target is the host to which a move leads, if that is known.
 	Target netip.Addr `json:"target,omitzero"`
+	// ForTest reports that a test of the fence has ordered this drain, which ends with the test.
+	ForTest bool `json:"for_test,omitempty"`
 }
 
 func (h Hold) isOver(now time.Time) bool { return !h.Until.IsZero() && !now.Before(h.Until) }

@@ -121,6 +121,8 @@ type stateData struct {
 	ProvenChecks map[string]string `json:"proven_checks,omitempty"`
 	// FailedChecks has by alias the state that its client check has shown last, unless that was up.
 	FailedChecks map[string]string `json:"failed_checks,omitempty"`
+	// WatchdogTests are those of mrkmctl test-fence.
+	WatchdogTests WatchdogTests `json:"watchdog_tests,omitzero"`
 
 	unknown map[string]json.RawMessage // fields of later releases
 }

@@ -34,7 +34,8 @@
 //     file. The holder's own lease is no longer for that.
 //  11. Feeding. A node arms its watchdog before it starts units, and then makes sure that it still
 //     has the lease. It feeds the watchdog only with a valid lease, and disarms it only when the
-//     units are stopped; see [Tend].
+//     units are stopped; see [Tend]. If units may run without a lease, and the watchdog is overdue,
+//     the daemon resets its host itself, at the latest a second before the others stop waiting; see [Feeding].
 //  12. A failed stop. While units may run, a node does not write "released". With a watchdog,
 //     it stops to renew. Without one, it keeps the lease, and takes it again after a restart unless
 //     another node has it by then. That lease only keeps others out: it allows no action.

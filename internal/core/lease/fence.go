@@ -1,8 +1,11 @@
 package lease
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
-// This file has rules 10 to 12: a watchdog resets a holder that cannot stop its units.
+// This file has rules 10 to 12: a watchdog, or else the daemon, resets a holder that cannot stop its units.
 
 // resetMargin is for a feeding that is under way, and for a watchdog that is a little late.
 const resetMargin = time.Second
@@ -31,6 +34,8 @@ type Cover struct {
 	Armed bool
 	// MayFeed is the result of [State.MayFeed].
 	MayFeed bool
+	// Leased is the result of [State.Valid].
+	Leased bool
 }
 
 // Care is what a host does with its watchdog.
@@ -56,4 +61,38 @@ func Tend(all []Cover) Care {
 		}
 	}
 	return care
+}
+
+// Overdue returns how long after its last feeding a watchdog that works has fired for sure.
+func Overdue(timeout time.Duration) time.Duration { return timeout + timeout/20 + resetMargin }
+
+// Feeding is the last one of a watchdog.
+type Feeding struct {
+	// Allowed is a moment before [Tend] has returned Feed last. Other hosts wait for [FenceOf] from then
+	// on. A daemon passes it to the next one, so that restarts do not put off the reset.
+	Allowed Instant
+	// Done is a moment after the device was fed, opened or closed last. A daemon that inherits
+	// it takes its own start.
+	Done Instant
+}
+
+// IsLate reports whether the timeout of the watchdog is over. A watchdog sleeps with its machine.
+func (f Feeding) IsLate(now Instant, timeout time.Duration) bool {
+	return now.shortest(f.Done) >= timeout
+}
+
+// MustReset reports whether the daemon has to reset its host: units may run without a lease, and the
+// watchdog should have fired, or other hosts wait only for the margin any more.
+func (f Feeding) MustReset(now Instant, timeout time.Duration, all []Cover) bool {
+	isExposed := slices.ContainsFunc(all, func(c Cover) bool { return c.Armed && !c.Leased })
+	isOverdue := now.shortest(f.Done) >= Overdue(timeout)
+	waitEnds := now.longest(f.Allowed) >= FenceOf(timeout)-resetMargin
+	return isExposed && (isOverdue || waitEnds)
+}
+
+// IsValid is [State.Valid] now.
+func (d *Driver) IsValid() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.state.Valid(d.keeper.Now())
 }

@@ -15,7 +15,10 @@ import (
 // A violation is an instant at which the units of a host run while another host has taken over. When all is
 // calm, neither an outage of the arbiter nor a restart of the daemon touches the units or resets a host.
 //
-// Not in the model: watchdogs that do not reset their host.
+// The watchdog of every third host never fires, so its daemon has to reset it. That must not hit a host
+// with a lease, or with stopped units.
+//
+// Not in the model: such a host whose daemon is frozen or dead when the wait of the others ends.
 const longestTimeout = 10 * time.Second
 
 func TestFenceModel(t *testing.T) {
@@ -77,6 +80,7 @@ type fence struct {
 	open    bool          // the daemon has the device open
 	running bool          // the units do
 	starts  int           // counts their starts
+	last    Feeding       // the next daemon gets Allowed
 
 	// What the daemon knows.
 	mayRun             bool
@@ -87,16 +91,49 @@ type fence struct {
 // feed feeds the watchdog of a host, and arms it.
 func (m *model) feed(h *host) {
 	at := m.now + h.timeout + m.upTo(h.timeout/50)
-	h.resetAt = at
+	h.resetAt, h.last.Done = at, m.clock(h)
 	m.after(at-m.now, func() {
-		if h.resetAt != at {
-			return
+		if h.resetAt == at && !h.hasDeadWatchdog() {
+			m.reset(h, "its watchdog")
 		}
-		m.logf("RESET of host %d", h.id)
-		m.resets++
-		h.up, h.pausedUntil, h.saved = true, 0, nil // also if its daemon had ended
-		m.stop(h, false, true, m.upTo(10*time.Second))
 	})
+}
+
+func (h *host) hasDeadWatchdog() bool { return h.id%3 == 0 }
+
+func (m *model) reset(h *host, by string) {
+	m.logf("RESET of host %d by %s", h.id, by)
+	m.resets++
+	h.up, h.pausedUntil, h.saved = true, 0, nil // also if its daemon had ended
+	m.stop(h, false, true, m.upTo(10*time.Second))
+}
+
+// allowFeeding notes that the lease allows a feeding now. If that stays the last one, and neither the
+// watchdog nor the daemon works shortly before the wait ends, the host is taken out of the model.
+func (m *model) allowFeeding(h *host) {
+	id, allowed := h.id, m.clock(h)
+	if h.last.Allowed = allowed; !h.hasDeadWatchdog() {
+		return
+	}
+	m.after(2*h.timeout+600*time.Millisecond, func() {
+		isLast := h.id == id && h.last.Allowed == allowed && h.resetAt != 0
+		if isLast && (!h.up || m.now < h.pausedUntil) {
+			m.reset(h, "the model")
+		}
+	})
+}
+
+// resetsItself lets the daemon reset its host if the rules say so, and reports whether it has.
+func (m *model) resetsItself(h *host, all []Cover) bool {
+	if !h.last.MustReset(m.clock(h), h.timeout, all) {
+		return false
+	}
+	if m.violation == "" && (!h.mayRun || h.state.Valid(m.clock(h))) {
+		m.violation = fmt.Sprintf("at %v host %d resets itself with a lease, or after its units have stopped", m.now, h.id)
+	}
+	run := h.run
+	m.after(0, func() { m.in(h, run, func() { m.reset(h, "its daemon") }) })
+	return true
 }
 
 func (m *model) closeWatchdog(h *host) {
@@ -110,7 +147,10 @@ func (m *model) closeWatchdog(h *host) {
 func (m *model) tend(h *host) {
 	var all []Cover
 	if h.guarded {
-		all = []Cover{{Armed: h.armed, MayFeed: h.state.MayFeed(m.clock(h), h.timeout)}}
+		all = []Cover{{Armed: h.armed, MayFeed: h.state.MayFeed(m.clock(h), h.timeout), Leased: h.state.Valid(m.clock(h))}}
+	}
+	if m.resetsItself(h, all) {
+		return
 	}
 	switch Tend(all) {
 	case Disarm:
@@ -118,6 +158,7 @@ func (m *model) tend(h *host) {
 	case Starve:
 		m.closeWatchdog(h)
 	case Feed:
+		m.allowFeeding(h)
 		if m.calm || !m.chance(100) {
 			m.feedAndStart(h)
 			return
@@ -195,6 +236,7 @@ func (m *model) inherit(h *host) {
 	}
 	h.mayRun, h.guarded, h.armed = true, h.resetAt != 0, h.resetAt != 0
 	h.starting, h.stopping = false, false
+	h.last.Done = m.clock(h)
 	if !h.state.Holding {
 		m.stopUnits(h)
 	} else if !h.running {

@@ -44,3 +44,30 @@ func TestTend(t *testing.T) {
 		}
 	}
 }
+
+// TestMustReset: the daemon leaves the watchdog its time, unless other hosts would not wait for that.
+func TestMustReset(t *testing.T) {
+	const s, timeout = time.Second, 10 * time.Second
+	awake := func(d time.Duration) Instant { return Instant{Raw: d, Boot: d} }
+	exposed := []Cover{{Armed: true, Leased: true}, {Armed: true}}
+	for _, c := range []struct {
+		name      string
+		done, now Instant
+		all       []Cover
+		want      bool
+	}{
+		{"the watchdog is a little late", awake(0), awake(11 * s), exposed, false},
+		{"it is overdue", awake(0), awake(12 * s), exposed, true},
+		{"it was closed late", awake(15 * s), awake(19 * s), exposed, false},
+		{"it was closed too late", awake(15 * s), awake(20 * s), exposed, true},
+		{"a short suspend", awake(0), Instant{Raw: s, Boot: 15 * s}, exposed, false},
+		{"a long suspend", awake(0), Instant{Raw: s, Boot: 20 * s}, exposed, true},
+		{"the lease is valid", awake(0), awake(time.Hour), exposed[:1], false},
+		{"the units have not started", awake(0), awake(time.Hour), []Cover{{}}, false},
+		{"the units have stopped", awake(0), awake(time.Hour), nil, false},
+	} {
+		if got := (Feeding{Done: c.done}).MustReset(c.now, timeout, c.all); got != c.want {
+			t.Errorf("%s: %v", c.name, got)
+		}
+	}
+}

@@ -142,6 +142,11 @@ var (
 		Remedy:  "If this host fails, they can run on two. Repair its watchdog.",
 		TryMove: true,
 	})
+	WatchdogFails = Define[Watchdog](Row{
+		Code: "watchdog-fails", Kind: KindConfiguration, Severity: Warning,
+		Title: "the watchdog {device} of {host} does not work", Reason: "it has not reset that host in a test",
+		Remedy: "If the daemon there freezes or dies, units can run on two hosts. Repair the watchdog, or choose another one with the key watchdog. Then run there: mrkmctl test-fence",
+	})
 	ResetComing = Define[AliasDetail](Row{
 		Code: "reset-coming", Kind: KindService, Severity: Critical,
 		Title: "the watchdog is about to reset {host}", Reason: "it has no lease for {alias}, and the units are not stopped",
@@ -167,6 +172,11 @@ type (
 		Alias, Unit, Detail string
 		Name                shell.Trusted
 		Since               time.Time
+	}
+	// Watchdog is one that was tested.
+	Watchdog struct {
+		Device string
+		Since  time.Time
 	}
 	// Fenced is the holder of a lease that has to be reset, and how long others wait for that.
 	Fenced struct {

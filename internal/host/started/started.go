@@ -13,6 +13,8 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+
+	"murakumo/internal/core/lease"
 )
 
 // Units are those of an alias that were started, and are not proved to be stopped.
@@ -21,6 +23,8 @@ type Units struct {
 	Names []string `json:"units"`
 	// Fenced reports that the watchdog may be armed for them.
 	Fenced bool `json:"fenced,omitempty"`
+	// Feeding is a recent one of that watchdog. Earlier releases wrote none.
+	Feeding Feeding `json:"feeding,omitzero"`
 	// Passed identifies the check that has passed, and the run of the units that it has tested.
 	Passed string `json:"passed,omitempty"`
 	// Disks has an entry for each unit that has run.
@@ -38,6 +42,13 @@ type Disks struct {
 	// Starting reports that Appeared lacks the latest start. Before were mounted when that began.
 	Starting bool     `json:"starting,omitempty"`
 	Before   []string `json:"before,omitempty"`
+}
+
+// Feeding is a recent one of the watchdog.
+type Feeding struct {
+	Device string `json:"device"`
+	// Allowed is at most [lease.Feeding.Allowed].
+	Allowed lease.Instant `json:"allowed"`
 }
 
 // With returns the started units and these. A new one comes after the one that it follows in names.
@@ -111,6 +122,11 @@ func (l *List) Add(alias string, names []string) {
 // next daemon may not know of them.
 func (l *List) SetFenced(alias string, fenced bool) error {
 	return l.change(alias, func(u *Units) { u.Fenced = fenced })
+}
+
+// NoteFeeding is SetFenced for a watchdog that is about to be fed.
+func (l *List) NoteFeeding(alias string, f Feeding) error {
+	return l.change(alias, func(u *Units) { u.Fenced, u.Feeding = true, f })
 }
 
 // EditDisks changes the devices of a started unit. edit has to replace a list, and not change it.

@@ -1,4 +1,4 @@
-// Package watchdog operates the watchdog of this machine, which resets it unless it is fed.
+// Package watchdog operates a watchdog of this machine, which resets it unless it is fed.
 //
 // Opening the device arms the watchdog, and feeds it. Closing feeds it once more and leaves it
 // armed, unless the letter V was written last. So only sysfs is read to learn about it. See
@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ type Status struct {
 	Timeout time.Duration
 	// Armed reports that a program has started it. That program may have ended.
 	Armed bool
+	// Identity is the name that its driver has for it.
+	Identity string
 }
 
 // ErrBusy is the error if another program has the device open.
@@ -31,15 +34,29 @@ var ErrBusy = errors.New("another program has it open")
 
 // Device is a watchdog. Only one goroutine may use it.
 type Device struct {
-	path, sysfs string
+	path       string
+	dev, class string // the folders of the devices, and of their descriptions in sysfs
 	// survivesClose reports whether an open watchdog stays armed when its process dies.
 	survivesClose func(*os.File) (bool, error)
 	file          *os.File // nil: it is not open
 }
 
-// First returns the first watchdog of this machine, which is also /dev/watchdog. It opens nothing.
-func First() *Device {
-	return &Device{path: "/dev/watchdog0", sysfs: "/sys/class/watchdog/watchdog0", survivesClose: hasMagicClose}
+// At returns the watchdog at a path such as /dev/watchdog0, or at a link to that. It opens nothing.
+func At(path string) *Device {
+	return &Device{path: path, dev: "/dev", class: "/sys/class/watchdog", survivesClose: hasMagicClose}
+}
+
+var numbered = regexp.MustCompile(`^watchdog[0-9]+$`)
+
+// description returns the folder of the device in sysfs.
+func (d *Device) description() (string, error) {
+	target, _ := filepath.EvalSymlinks(d.path) // a broken link names no device
+	for _, path := range []string{d.path, target} {
+		if name := filepath.Base(path); filepath.Dir(path) == d.dev && numbered.MatchString(name) {
+			return filepath.Join(d.class, name), nil
+		}
+	}
+	return "", fmt.Errorf("%s is neither a watchdog with a number, such as /dev/watchdog0, nor a link to one", d.path)
 }
 
 func hasMagicClose(f *os.File) (bool, error) {
@@ -52,12 +69,16 @@ func (d *Device) Examine() (Status, error) {
 	if _, err := os.Stat(d.path); errors.Is(err, fs.ErrNotExist) {
 		return Status{}, fmt.Errorf("%s does not exist", d.path)
 	}
+	sysfs, err := d.description()
+	if err != nil {
+		return Status{}, err
+	}
 	if err := unix.Access(d.path, unix.W_OK); err != nil {
 		return Status{}, fmt.Errorf("the daemon may not write to %s: %w", d.path, err)
 	}
 	attributes := map[string]string{}
 	for _, name := range []string{"nowayout", "timeout", "state"} {
-		text, err := os.ReadFile(filepath.Join(d.sysfs, name))
+		text, err := os.ReadFile(filepath.Join(sysfs, name))
 		if err != nil {
 			return Status{}, fmt.Errorf("sysfs does not describe %s, which needs a kernel with CONFIG_WATCHDOG_SYSFS: %w", d.path, err)
 		}
@@ -70,7 +91,8 @@ func (d *Device) Examine() (Status, error) {
 	if err != nil || seconds == 0 {
 		return Status{}, fmt.Errorf("%s reports no timeout: %q", d.path, attributes["timeout"])
 	}
-	return Status{Timeout: time.Duration(seconds) * time.Second, Armed: attributes["state"] != "inactive"}, nil
+	identity, _ := os.ReadFile(filepath.Join(sysfs, "identity")) // it only tells devices apart
+	return Status{Timeout: time.Duration(seconds) * time.Second, Armed: attributes["state"] != "inactive", Identity: strings.TrimSpace(string(identity))}, nil
 }
 
 // Feed arms the watchdog, and puts off the reset by its timeout.

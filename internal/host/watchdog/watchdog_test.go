@@ -10,7 +10,10 @@ import (
 
 // fake returns a device whose node and sysfs are plain files. The guests of test/e2e have a real driver.
 func fake(t *testing.T, attributes map[string]string) *Device {
-	dir := t.TempDir()
+	dev, class := t.TempDir(), t.TempDir()
+	if err := os.Symlink(dev, filepath.Join(class, "watchdog0")); err != nil {
+		t.Fatal(err)
+	}
 	files := map[string]string{"watchdog0": "", "nowayout": "0\n", "timeout": "30\n", "state": "inactive\n"}
 	for name, text := range attributes {
 		files[name] = text
@@ -19,11 +22,11 @@ func fake(t *testing.T, attributes map[string]string) *Device {
 		if text == "missing" {
 			continue
 		}
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dev, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return &Device{path: filepath.Join(dir, "watchdog0"), sysfs: dir, survivesClose: func(*os.File) (bool, error) { return true, nil }}
+	return &Device{path: filepath.Join(dev, "watchdog0"), dev: dev, class: class, survivesClose: func(*os.File) (bool, error) { return true, nil }}
 }
 
 func wantWritten(t *testing.T, d *Device, want string) {
@@ -41,6 +44,7 @@ func TestExamine(t *testing.T) {
 	}{
 		{file: "state", text: "inactive\n", want: Status{Timeout: 30 * time.Second}},
 		{file: "state", text: "active\n", want: Status{Timeout: 30 * time.Second, Armed: true}},
+		{file: "identity", text: "iTCO_wdt\n", want: Status{Timeout: 30 * time.Second, Identity: "iTCO_wdt"}},
 		{file: "nowayout", text: "1\n", err: "has nowayout"},
 		{file: "nowayout", text: "missing", err: "CONFIG_WATCHDOG_SYSFS"},
 		{file: "timeout", text: "0\n", err: "reports no timeout"},
@@ -81,4 +85,18 @@ func TestNoMagicClose(t *testing.T) {
 		t.Errorf("Feed: %v", err)
 	}
 	wantWritten(t, d, "V")
+}
+
+// TestLinks: a link to a watchdog is that watchdog. Any other file is refused, so it is never written to.
+func TestLinks(t *testing.T) {
+	d := fake(t, map[string]string{"watchdog": "", "sda": ""})
+	for target, works := range map[string]bool{"watchdog0": true, "watchdog": false, "sda": false} {
+		d.path = filepath.Join(t.TempDir(), "watchdog0")
+		if err := os.Symlink(filepath.Join(d.dev, target), d.path); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Examine(); (err == nil) != works || err != nil && !strings.Contains(err.Error(), "nor a link to one") {
+			t.Errorf("a link to %s: %v", target, err)
+		}
+	}
 }

@@ -59,8 +59,11 @@ type Options struct {
 	Systemd UnitManager
 	Disks   Disks
 	Started *started.List
-	// Watchdog is used only for an alias with a fence.
-	Watchdog Watchdog
+	// Watchdog returns the one at a path. It and Machine are used only for an alias with a fence.
+	Watchdog func(path string) Watchdog
+	Machine  Machine
+	// Boot identifies this boot of the machine.
+	Boot string
 	// NewServer makes the server of a database; nil: the driver of its product.
 	NewServer ServerFactory
 	// Probe makes the probe of a check with a script or a program.

@@ -10,8 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/host/started"
 	"murakumo/internal/host/watchdog"
 	"murakumo/internal/lib/wake"
 )
@@ -41,14 +43,24 @@ var errForeignWatchdog = errors.New("another program has armed its watchdog, suc
 // fence feeds the watchdog while the aliases whose units may run have their leases.
 type fence struct {
 	*shared
-	changed wake.Signal
+	changed     wake.Signal
+	tendedUnits wake.Signal // wakes backUp
 
-	mu sync.Mutex // guards what follows. The device is used without it, so no failover waits for it
+	// Only run uses these, and inherit before it.
+	device Watchdog        // at path; nil: none was needed yet
+	isOpen bool            // it may be, so Starve feeds it
+	noted  started.Feeding // what the next daemon gets
+
+	mu   sync.Mutex // guards what follows. The device and the log are used without it, so no reset waits for them
+	path string
 	// guarded has the aliases whose units may run, and whether the watchdog was armed for them.
 	guarded map[string]bool
 	// ours reports that this daemon or an earlier one has armed the watchdog.
 	ours     bool
-	timeout  time.Duration        // the latest that the device has reported
+	status   watchdog.Status // the latest that the device has reported
+	last     lease.Feeding
+	wasLate  bool // see warnIfLate
+	trial    trialStage
 	unusable error                // why units cannot start; nil: they can
 	failed   error                // of the latest Feed or Disarm
 	starving map[string]time.Time // since when an alias has kept the watchdog from being fed
@@ -58,14 +70,17 @@ type fence struct {
 
 func newFence(s *shared) *fence {
 	return &fence{
-		shared: s, changed: wake.New(), guarded: map[string]bool{}, tended: make(chan struct{}),
+		shared: s, changed: wake.New(), tendedUnits: wake.New(), guarded: map[string]bool{}, tended: make(chan struct{}),
 		unusable: errors.New("its watchdog has not been examined yet"),
 	}
 }
 
-// inherit guards aliases whose units may run. An earlier daemon may have armed the watchdog for them. Call it before run.
-func (f *fence) inherit(armedFor map[string]bool, armedByUs bool) {
-	f.ours = armedByUs
+// inherit guards aliases whose units may run. An earlier daemon may have armed the watchdog of left for
+// them. Call it before run.
+func (f *fence) inherit(armedFor map[string]bool, armedByUs bool, left started.Feeding) {
+	now := f.Leases.Now()
+	f.ours, f.last = armedByUs, lease.Feeding{Allowed: cmp.Or(left.Allowed, now), Done: now}
+	f.choose(cmp.Or(left.Device, config.FirstWatchdog))
 	f.examine()
 	for alias, armed := range armedFor {
 		f.guarded[alias] = armed && f.ours
@@ -75,7 +90,7 @@ func (f *fence) inherit(armedFor map[string]bool, armedByUs bool) {
 
 // run tends the watchdog until ctx is done. It leaves an armed one armed.
 func (f *fence) run(ctx context.Context) error {
-	defer f.Watchdog.Starve()
+	defer f.starve()
 	for {
 		f.mu.Lock()
 		tended := f.tended
@@ -86,6 +101,7 @@ func (f *fence) run(ctx context.Context) error {
 		if needed {
 			f.examine()
 			next = time.After(f.tend())
+			f.warnIfLate()
 		}
 		close(tended)
 		select {
@@ -97,14 +113,30 @@ func (f *fence) run(ctx context.Context) error {
 	}
 }
 
-// examine notes whether the watchdog can be used, and its timeout.
+// choose makes the fence use the watchdog at a path.
+func (f *fence) choose(path string) {
+	if path == f.path {
+		return
+	}
+	f.starve()
+	f.device = f.Watchdog(path)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.path = path
+}
+
+// examine notes whether the watchdog can be used, and its timeout. If the file names another one, the
+// present one stays in use until it is disarmed.
 func (f *fence) examine() {
-	status, err := f.Watchdog.Examine()
+	if !f.isOurs() {
+		f.choose(f.Config().WatchdogDevice())
+	}
+	status, err := f.device.Examine()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err == nil {
-		f.timeout, f.ours = status.Timeout, f.ours && status.Armed
-	} else if f.timeout == 0 { // it was never usable
+		f.status, f.ours = status, f.ours && status.Armed
+	} else if f.status.Timeout == 0 { // it was never usable
 		f.ours = false
 	}
 	if err == nil && status.Armed && !f.ours {
@@ -118,49 +150,88 @@ func (f *fence) examine() {
 
 // tend feeds, starves or disarms the watchdog. It returns the time until the next round.
 func (f *fence) tend() time.Duration {
-	care, fed := f.decide()
+	if f.tendTrial() {
+		return idleWatchdogEvery
+	}
+	care, fed, newlyStarving := f.decide()
 	var err error
 	switch care {
 	case lease.Feed:
 		err = f.feed(fed)
 	case lease.Starve:
-		f.Watchdog.Starve()
+		f.starve()
 	case lease.Disarm:
 		if f.isOurs() {
 			err = f.disarm()
 		}
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if err != nil && fmt.Sprint(err) != fmt.Sprint(f.failed) {
+	if err != nil && fmt.Sprint(err) != fmt.Sprint(f.failed) { // only this goroutine changes failed and status
 		f.Log.Error("fence: could not use the watchdog", "error", err, "problem", problem.NoWatchdog.Code)
 	}
+	for _, alias := range newlyStarving {
+		f.Log.Error("fence: no lease, so the watchdog is not fed; it resets this host unless the units stop first",
+			"alias", alias, "timeout", f.status.Timeout, "problem", problem.ResetComing.Code)
+		f.Look.Set()
+	}
+	newlyArmed, isIdle := f.noteTended(fed, err)
+	for _, alias := range newlyArmed {
+		f.Log.Info("fence: the watchdog is armed", "alias", alias, "timeout", f.status.Timeout)
+	}
+	if isIdle {
+		return idleWatchdogEvery
+	}
+	f.tendedUnits.Set()
+	return lease.Interval
+}
+
+// noteTended notes the result of a round in which the watchdog was fed for some aliases, or for none.
+func (f *fence) noteTended(fed []string, err error) (newlyArmed []string, isIdle bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.failed = err
 	for _, alias := range fed {
 		if armed, is := f.guarded[alias]; is && !armed && err == nil {
 			f.guarded[alias] = true
-			f.Log.Info("fence: the watchdog is armed", "alias", alias, "timeout", f.timeout)
+			newlyArmed = append(newlyArmed, alias)
 		}
 	}
-	if len(f.guarded) == 0 && !f.ours {
-		return idleWatchdogEvery
-	}
-	return lease.Interval
+	return newlyArmed, len(f.guarded) == 0 && !f.ours
 }
 
 // feed feeds the watchdog for aliases. It notes them first: however this daemon ends, the next one has to
-// know that the watchdog is its own, and which units it guards.
+// know that the watchdog is its own, which units it guards, and about how long other hosts wait.
 func (f *fence) feed(aliases []string) (err error) {
-	for _, alias := range aliases {
-		err = cmp.Or(err, f.Started.SetFenced(alias, true))
+	if f.noted.Device != f.path || f.last.Allowed.Boot-f.noted.Allowed.Boot > f.status.Timeout/4 {
+		f.noted = started.Feeding{Device: f.path, Allowed: f.last.Allowed}
 	}
-	return cmp.Or(f.Watchdog.Feed(), err)
+	for _, alias := range aliases {
+		err = cmp.Or(err, f.Started.NoteFeeding(alias, f.noted))
+	}
+	f.isOpen = true
+	defer f.noteFed()
+	return cmp.Or(f.device.Feed(), err)
 }
 
-// decide returns what to do with the watchdog, and the aliases that a feeding is for.
-func (f *fence) decide() (care lease.Care, fed []string) {
+// starve closes the device, which feeds it once more.
+func (f *fence) starve() {
+	if f.isOpen {
+		f.isOpen = false
+		f.device.Starve()
+		f.noteFed()
+	}
+}
+
+func (f *fence) noteFed() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.last.Done = f.Leases.Now()
+}
+
+// decide returns what to do with the watchdog, the aliases that a feeding is for, and those that begin to starve it.
+func (f *fence) decide() (care lease.Care, fed, newlyStarving []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now := f.Leases.Now()
 	var all []lease.Cover
 	starving := map[string]time.Time{}
 	for alias, armed := range f.guarded {
@@ -169,33 +240,26 @@ func (f *fence) decide() (care lease.Care, fed []string) {
 		if c.MayFeed {
 			fed = append(fed, alias)
 		} else if armed && !f.leaving {
-			starving[alias] = f.noteStarving(alias)
+			since, known := f.starving[alias]
+			if !known {
+				since, newlyStarving = time.Now(), append(newlyStarving, alias)
+			}
+			starving[alias] = since
 		}
 	}
 	f.starving = starving
 	if care = lease.Tend(all); care != lease.Feed {
-		return care, nil
+		return care, nil, newlyStarving
 	}
 	f.ours = true // also after an error, it may be armed
-	return care, fed
+	f.last.Allowed = now
+	return care, fed, nil
 }
 
 // mayFeed reports whether the lease of an alias allows a feeding. The caller holds mu.
 func (f *fence) mayFeed(alias string) bool {
 	l := f.Leases.Get(alias)
-	return l != nil && l.MayFeed(f.timeout)
-}
-
-// noteStarving returns since when an alias has starved the watchdog, and logs when that begins. The caller holds mu.
-func (f *fence) noteStarving(alias string) time.Time {
-	since, known := f.starving[alias]
-	if !known {
-		since = time.Now()
-		f.Log.Error("fence: no lease, so the watchdog is not fed; it resets this host unless the units stop first",
-			"alias", alias, "timeout", f.timeout, "problem", problem.ResetComing.Code)
-		f.Look.Set()
-	}
-	return since
+	return l != nil && l.MayFeed(f.status.Timeout)
 }
 
 func (f *fence) isOurs() bool {
@@ -206,7 +270,8 @@ func (f *fence) isOurs() bool {
 
 // disarm stops the watchdog. The next look at sysfs shows whether that has worked.
 func (f *fence) disarm() error {
-	err := f.Watchdog.Disarm()
+	err := f.device.Disarm()
+	f.isOpen = false
 	if errors.Is(err, watchdog.ErrBusy) { // so it was not an earlier daemon that armed it
 		f.mu.Lock()
 		f.ours = false
@@ -263,6 +328,8 @@ func (f *fence) whyNotArmed(alias string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
+	case f.trial != noTrial:
+		return errTrial
 	case f.failed != nil:
 		return f.failed
 	case len(f.starving) > 0:
@@ -298,10 +365,10 @@ func (f *fence) leave() {
 func (f *fence) wait() (_ time.Duration, unusable error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.timeout == 0 {
+	if f.status.Timeout == 0 {
 		return 0, f.unusable
 	}
-	return lease.FenceOf(f.timeout), f.unusable
+	return lease.FenceOf(f.status.Timeout), f.unusable
 }
 
 // problems returns what is wrong with the fence of an alias. active reports that its units are meant to run here.

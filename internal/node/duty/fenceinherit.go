@@ -1,19 +1,23 @@
 package duty
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
 	"murakumo/internal/config"
+	"murakumo/internal/host/started"
 )
 
 // This file passes an armed watchdog from one daemon to the next one.
 
 // RunFence tends the watchdog, and stops orphans, until ctx is done. It has to outlast the hooks, which stop the units.
+// If units have not stopped by then, it stays until the host is reset.
 func (d *Duties) RunFence(ctx context.Context) error {
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	stopping.Go(func() { _ = d.orphans.Run(ctx) }) // it ends with nil
+	stopping.Go(func() { d.fence.backUp(ctx) })
 	return d.fence.run(ctx)
 }
 
@@ -25,10 +29,13 @@ func (d *Duties) InheritUnits(cfg *config.Config) {
 		}
 	}
 	armed := map[string]bool{} // has the aliases to guard
-	ours := false
+	left := started.Feeding{Device: d.inheritTrial()}
+	ours := left.Device != ""
 	for _, alias := range d.Started.Aliases() {
 		duty, fenced := cfg.Duty(alias), d.Started.Of(alias).Fenced
-		ours = ours || fenced
+		if fenced { // one feeding is for all aliases
+			ours, left = true, cmp.Or(d.Started.Of(alias).Feeding, left)
+		}
 		switch {
 		case duty == nil:
 			if fenced {
@@ -42,7 +49,7 @@ func (d *Duties) InheritUnits(cfg *config.Config) {
 		}
 	}
 	if ours || cfg.HasFence() {
-		d.fence.inherit(armed, ours)
+		d.fence.inherit(armed, ours, left)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +23,7 @@ import (
 
 // Problems returns those of all duties, and of their virtual IPs.
 func (d *Duties) Problems() (all []problem.Problem) {
-	all = append(d.VIPs.Problems(), d.Routes.Problems()...)
+	all = slices.Concat(d.VIPs.Problems(), d.Routes.Problems(), d.trialProblems())
 	if d.foreign.Load() != nil {
 		all = append(all, problem.AddressMissing.With(problem.Address{Address: d.Self}))
 	}

@@ -24,7 +24,7 @@ func (c *Commands) refuseWithoutKey(alias string) error {
 func (c *Commands) refuseOrder(o control.Order) error {
 	_, isPausedHere := c.State.Pause(o.Alias)
 	switch {
-	case o.Action == control.Drain, o.Action == control.Undrain: // they change only this host
+	case o.Action == control.Drain, o.Action == control.Undrain, o.Action == control.TestFence: // they change only this host
 		return nil
 	case o.Action == control.Resume && isPausedHere: // it had the database once, and only it can end its own pause
 		return nil

@@ -193,7 +193,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 		c.measured.Replace(found)
 	}
 	c.addFacts(&r)
-	r.Databases = examined
+	r.Databases, r.Watchdog = examined, c.watchdogReport()
 	return &r
 }
 

@@ -24,7 +24,7 @@ const doNotStop = "DO NOT STOP THIS HOST: "
 // at least one then sees the drain of the other.
 func (c *Commands) refuseStop(ctx context.Context, steps []control.Step) []control.Step {
 	begin := time.Now()
-	failsAnyway := slices.ContainsFunc(steps, func(s control.Step) bool { return s.Failed })
+	failsAnyway := hasFailed(steps)
 	for {
 		refusals := refusalsOf(c.assessSince(ctx, begin), steps)
 		if len(refusals) == 0 || failsAnyway || time.Since(begin) >= gateTime {

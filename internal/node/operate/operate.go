@@ -76,14 +76,15 @@ type Options struct {
 // Commands carries out the commands of operators.
 type Commands struct {
 	Options
-	nonces   nonces
-	others   factsCache
-	late     lateFacts
-	journals journals
-	noted    noted
-	writes   machine.Writes
-	names    namesakes
-	detached detachedOrders
+	nonces     nonces
+	others     factsCache
+	late       lateFacts
+	journals   journals
+	noted      noted
+	writes     machine.Writes
+	names      namesakes
+	detached   detachedOrders
+	fenceTests fenceTests
 	// duplicates has the latest report of each node whose address another machine has, too.
 	duplicates sync.Map
 

@@ -192,18 +192,13 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 	}
 	switch o.Action {
 	case control.Drain:
-		steps, err := c.drainNode(ctx, o, user, details)
-		if err == nil && o.Alias == "" {
-			steps = c.refuseStop(ctx, slices.Concat(steps, c.refuseLostVIPs(), c.confirmByClients(ctx)))
-		}
-		return steps, err
+		return c.drain(ctx, o, user, details)
+	case control.TestFence:
+		return c.testFence(ctx, o, user)
 	case control.Undrain:
 		if !o.DryRun {
-			err := c.State.StoreEnd(cause.DrainOrder, o.Alias, drainPatience)
-			c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of "+drainedPart(o), nil)
-			c.holdsChanged()
-			if err != nil {
-				return nil, control.Errorf(control.Unavailable, "%w. Repair the disk", err)
+			if err := c.undrain(ctx, o); err != nil {
+				return nil, err
 			}
 		}
 		return []control.Step{{Alias: o.Alias, Text: "this host may become active again"}}, nil
@@ -219,6 +214,25 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 		return c.resume(ctx, o, user)
 	}
 	return c.freeze(ctx, o, user, details)
+}
+
+// drain drains this host. If that is for all services, a step fails for each one that needs it.
+func (c *Commands) drain(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
+	steps, err := c.drainNode(ctx, o, user, details)
+	if err == nil && o.Alias == "" {
+		steps = c.refuseStop(ctx, slices.Concat(steps, c.refuseLostVIPs(), c.confirmByClients(ctx)))
+	}
+	return steps, err
+}
+
+func (c *Commands) undrain(ctx context.Context, o control.Order) error {
+	err := c.State.StoreEnd(cause.DrainOrder, o.Alias, drainPatience)
+	c.drained(ctx, o, cause.DrainOrder.End(), "ended the drain of "+drainedPart(o), nil)
+	c.holdsChanged()
+	if err != nil {
+		return control.Errorf(control.Unavailable, "%w. Repair the disk", err)
+	}
+	return nil
 }
 
 // drainedPart returns what a drain, or its end, is about.
@@ -245,7 +259,7 @@ func (c *Commands) drainNode(ctx context.Context, o control.Order, user, details
 	if err != nil {
 		return nil, err
 	}
-	h := state.Hold{Kind: cause.DrainOrder, Until: endAfter(o.Seconds), Why: "drained by " + user + details}
+	h := state.Hold{Kind: cause.DrainOrder, Until: endAfter(o.Seconds), Why: "drained by " + user + details, ForTest: o.Action == control.TestFence}
 	var steps []control.Step
 	moving := map[int]string{} // the steps that have to be confirmed
 	findUnfit := c.unfitFinder(ctx)

@@ -27,7 +27,7 @@ func giveOrder(c *call) error {
 
 // sendOrder prints what an order waits for, and then what it did.
 func (c *call) sendOrder(o control.Order) error {
-	ctx := control.WithProgress(c.ctx, func(s control.Step) { c.note(s.Alias + ": " + s.Text) })
+	ctx := control.WithProgress(c.ctx, func(s control.Step) { c.note(strings.TrimSuffix(stepsText([]control.Step{s}, false), "\n")) })
 	return c.printSteps(c.client.Order(ctx, o))
 }
 

@@ -104,6 +104,11 @@ var table = []group{
 			word: string(control.Resume), args: "NAME", takes: "json dry-run", like: "unpause", run: giveOrder,
 			summary: "end a pause",
 			example: "resume db",
+		}, {
+			word: string(control.TestFence), takes: "json yes dry-run", like: "test-watchdog", run: testFence,
+			summary: "let the watchdog reset this host, to prove that it works",
+			detail:  "It asks, and drains this host until it is back. It refuses while a service needs this host. After the boot, doctor has the result.",
+			example: "test-fence",
 		},
 	}},
 	{"databases", []command{

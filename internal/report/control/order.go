@@ -47,12 +47,12 @@ func stepsOf(steps []Step) ordersResponse { return ordersResponse{append([]Step{
 // orderTimeout is how long an order may take: two hooks have to end.
 const orderTimeout = 3 * time.Minute
 
-// timeout returns how long this order may take. Each step of a restart or a replacement has a limit of its own.
+// timeout returns how long this order may take. Each step of a restart, a replacement or a test has a limit of its own.
 func (o Order) timeout() time.Duration {
 	switch o.Action {
 	case Move:
 		return orderTimeout + time.Duration(o.Seconds*float64(time.Second))
-	case Restart, Replace:
+	case Restart, Replace, TestFence:
 		return 24 * time.Hour
 	}
 	return orderTimeout
@@ -86,6 +86,10 @@ func (o *Order) check() error {
 	}
 	switch o.Action {
 	case Drain, Undrain, Freeze, Unfreeze:
+	case TestFence:
+		if o.Alias != "" || o.Seconds != 0 {
+			return Errorf(Invalid, "test-fence resets the whole host: give neither an alias nor seconds")
+		}
 	case Move, Pause, Resume, Restart, Replace:
 		if o.Alias == "" {
 			return Errorf(Invalid, "alias: missing")
@@ -94,7 +98,7 @@ func (o *Order) check() error {
 			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl resume %s", shell.Word(o.Alias))
 		}
 	default:
-		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume, restart or replace, found %q", o.Action)
+		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume, restart, replace or test-fence, found %q", o.Action)
 	}
 	if o.Force && o.Action != Pause && (o.Action != Move || o.To == "") {
 		return Errorf(Invalid, "force: only for a pause, or for a move to a host that you name, as in mrkmctl move NAME HOST --force")

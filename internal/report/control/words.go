@@ -55,4 +55,6 @@ const (
 	Restart  Action = "restart"
 	// Replace makes the data of this host replace those of a database, and ends its pause.
 	Replace Action = "replace"
+	// TestFence lets the watchdog reset this host.
+	TestFence Action = "test-fence"
 )

@@ -90,6 +90,9 @@ func (d Diagnosis) Text() string {
 		}
 		parts = append(parts, heading+":\n  "+strings.Join(Sentences(d.Needed), "\n  ")+"\n")
 	}
+	if text := d.watchdogs(); text != "" {
+		parts = append(parts, text)
+	}
 	if len(d.Nodes) > 0 {
 		parts = append(parts, d.matrix())
 	}

@@ -17,6 +17,8 @@ type Report struct {
 	// Disk is how long the working directory took for a durable write, in seconds. DiskError is why it failed.
 	Disk      float64 `json:"disk"`
 	DiskError string  `json:"disk_error,omitempty"`
+	// Watchdog is nil on a host without a fence.
+	Watchdog *Watchdog `json:"watchdog,omitempty"`
 }
 
 // Link is the network from one host to another.

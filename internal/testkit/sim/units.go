@@ -67,6 +67,13 @@ type Watchdog struct {
 	Foreign  bool
 	// Opened counts how often a daemon has opened it, and Resets how often it has reset the host.
 	Opened, Resets int
+	// Dead makes it never fire. OwnResets counts how often a daemon has reset the host.
+	Dead      bool
+	OwnResets int
+	// Container is why a daemon may not do that.
+	Container error
+	// Device is the path at which it was armed last. While it is armed, other paths lead to other devices.
+	Device string
 
 	isOpen bool
 	timer  *time.Timer // nil: it is not armed
@@ -81,6 +88,7 @@ type machine struct {
 	disks    map[string]Disk
 	watchdog Watchdog
 	started  []byte // the list of started units
+	boots    int
 }
 
 func (m *machine) unit(name string) *Unit {
@@ -321,14 +329,44 @@ func (s fakeStore) Write(data []byte) error {
 	return nil
 }
 
-type fakeWatchdog struct {
+// fakeMachine is what a daemon resets.
+type fakeMachine struct {
 	host    *Host
 	process *process
 }
 
+func (m fakeMachine) MayReset() error {
+	return cmp.Or(m.host.awaitTurn(m.process), m.host.Watchdog().Container)
+}
+
+func (m fakeMachine) Reset() error {
+	if err := m.MayReset(); err != nil {
+		return err
+	}
+	m.host.EditWatchdog(func(d *Watchdog) { d.OwnResets++ })
+	go m.host.Kill() // it waits for the caller
+	for m.process.died.Load() == nil {
+		time.Sleep(time.Millisecond)
+	}
+	return errDaemonDead
+}
+
+// bootID identifies the present boot of the host.
+func (h *Host) bootID() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return fmt.Sprint(h.machine.boots)
+}
+
+type fakeWatchdog struct {
+	host    *Host
+	process *process
+	path    string
+}
+
 func (w *fakeWatchdog) Examine() (watchdog.Status, error) {
 	now := w.host.Watchdog()
-	return watchdog.Status{Timeout: WatchdogTimeout, Armed: now.Foreign || now.IsArmed()}, now.Unusable
+	return watchdog.Status{Timeout: WatchdogTimeout, Armed: now.Foreign || now.IsArmed() && now.Device == w.path}, now.Unusable
 }
 
 func (w *fakeWatchdog) Feed() error { return w.open(func(*Watchdog) {}) }
@@ -359,8 +397,8 @@ func (w *fakeWatchdog) open(use func(*Watchdog)) error {
 		if err = d.Unusable; d.Foreign {
 			err = watchdog.ErrBusy
 		}
-		if err == nil {
-			d.isOpen = true
+		if err == nil && (!d.IsArmed() || d.Device == w.path) {
+			d.isOpen, d.Device = true, w.path
 			w.host.feed(d)
 			use(d)
 		}
@@ -373,6 +411,9 @@ func (h *Host) feed(d *Watchdog) {
 		d.timer.Stop()
 	}
 	d.timer = time.AfterFunc(WatchdogTimeout, func() {
+		if h.Watchdog().Dead {
+			return
+		}
 		h.EditWatchdog(func(d *Watchdog) { d.Resets++ })
 		if h.Running() {
 			h.Kill()
@@ -397,6 +438,7 @@ func (h *Host) powerOff() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.machine.started, h.machine.disks = nil, nil
+	h.machine.boots++
 	for _, u := range h.machine.units {
 		u.State = systemd.Stopped
 	}

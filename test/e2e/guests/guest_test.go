@@ -33,11 +33,12 @@ type guest struct {
 	lan, replication *port
 	stop             func() // nil while it has no power
 
-	mu     sync.Mutex
-	agent  *net.UnixConn
-	up     bool // its agent has reported since the last reset
-	orders int
-	waits  map[int]chan Report
+	mu      sync.Mutex
+	agent   *net.UnixConn
+	monitor *net.UnixConn
+	up      bool // its agent has reported since the last reset
+	orders  int
+	waits   map[int]chan Report
 }
 
 // ofDebian returns the command line of a program that only the guests' Debian has.
@@ -141,13 +142,37 @@ func (g *guest) cutCables(cut bool) {
 	g.replication.cut.Store(cut)
 }
 
+// What a watchdog does when its time is over.
+const (
+	resets      = "reset"
+	doesNothing = "none"
+)
+
+// setWatchdog sets that. The guest cannot see the difference.
+func (g *guest) setWatchdog(action string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, err := fmt.Fprintf(g.monitor, `{"execute": "watchdog-set-action", "arguments": {"action": %q}}`+"\n", action)
+	g.site.must(err)
+}
+
 // readMonitor notes the events of QEMU's machine protocol, QMP.
 func (g *guest) readMonitor(conn *net.UnixConn) {
 	fmt.Fprintln(conn, `{"execute": "qmp_capabilities"}`)
+	g.mu.Lock()
+	g.monitor = conn
+	g.mu.Unlock()
 	for messages := json.NewDecoder(conn); ; {
-		var message struct{ Event string }
+		var message struct {
+			Event string
+			Data  struct{ Action string }
+		}
 		if messages.Decode(&message) != nil {
 			return
+		}
+		if message.Event == watchdog && message.Data.Action == doesNothing {
+			g.site.log.add(g, fromEmulator, expired)
+			continue
 		}
 		// A real server needs minutes for its boot. A guest could be back before the takeover, and then either host may become active.
 		if message.Event == watchdog {

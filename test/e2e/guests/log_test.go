@@ -25,8 +25,9 @@ const (
 // The entries from the emulator. The first two are events of QMP.
 const (
 	watchdog = "WATCHDOG"
-	reset    = "RESET" // by the watchdog, or at the end of a reboot
+	reset    = "RESET" // by the watchdog or the daemon, or at the end of a reboot
 	powerOff = "power off"
+	expired  = "a dead watchdog has expired"
 )
 
 // The messages of the kernel with which the use of the disk begins and ends.
