@@ -51,6 +51,8 @@ type flags struct {
 	Init initCommand `cmd:"" example:"init --service web --vip 10.0.0.100/24 --check 'tcp_check 80'" help:"configure and start this host; with --join, it joins a cluster"`
 	Dev  struct{}    `cmd:"" help:"run a cluster of three nodes on 127.0.0.x for experiments; it needs neither root nor a configuration"`
 
+	Gate gateCommand `cmd:"" example:"gate --open files" help:"show which units can start on this host; --open is for a cluster that is beyond help"`
+
 	TryChecks   tryCommand `cmd:"" help:"run each check once, and compare the results with those of the running keepalived"`
 	PrintTrials struct{}   `cmd:"" hidden:""`
 

@@ -26,6 +26,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/database/redis"
 	"murakumo/internal/database/worker"
+	"murakumo/internal/host/gate"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
 	"murakumo/internal/report/cli"
@@ -110,6 +111,8 @@ func run(ctx context.Context, args []string, std stdio) int {
 		err = c.tryChecks(ctx, std)
 	case c.command == printTrialsCommand:
 		err = printTrials(ctx, std)
+	case c.command == "gate":
+		err = c.Gate.run(gate.Gates{}, std)
 	case c.command == "dev":
 		// Closing the terminal also stops the cluster.
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)

@@ -25,6 +25,7 @@ import (
 	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/disk"
+	"murakumo/internal/host/gate"
 	"murakumo/internal/host/hook"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/host/notify"
@@ -81,6 +82,8 @@ type Env struct {
 	Disks duty.Disks
 	// Started keeps the list of started units; nil: a file in /run.
 	Started started.Store
+	// Gates keep units from starting on a standby; nil: the real ones.
+	Gates duty.Gates
 	// NewServer makes the server of a database; nil: the driver of its product.
 	NewServer duty.ServerFactory
 	// WriteFile replaces the state file; nil: on the real disk, durably. Only starting, stopping and orders wait
@@ -243,6 +246,7 @@ func NewCore(cfg *config.Config, env Env) (*Core, error) {
 		Systemd:  cmp.Or[duty.UnitManager](env.Systemd, systemd.Client{}),
 		Watchdog: watchdogAt, Machine: cmp.Or[duty.Machine](env.Machine, duty.NoMachine{}), Boot: cmp.Or(env.Boot, state.BootID()),
 		Started: started.Open(cmp.Or[started.Store](env.Started, started.FileOf(filepath.Dir(c.state.Path))), c.log),
+		Gates:   cmp.Or[duty.Gates](env.Gates, gate.For(filepath.Dir(c.state.Path))),
 	})
 	duties.InheritUnits(cfg)
 	checks := &health.Checks{Options: health.Options{

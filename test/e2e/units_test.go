@@ -276,12 +276,12 @@ func (l *unitLab) restartDaemons(t *testing.T) {
 
 func (l *unitLab) spoilStandby(t *testing.T) {
 	name := l.standby.Name
-	l.standby.shell(t, "systemctl enable --now cache; systemctl mask nginx")
-	l.active.prints(t, "mrkmctl status", "WARNING: the unit ", "2 more problems")
+	l.standby.shell(t, "systemctl enable cache; systemctl mask nginx")
+	l.active.prints(t, "mrkmctl status", "WARNING: the unit ", "1 more problem")
 	l.active.prints(t, "mrkmctl why app", "the unit cache of app starts at boot on "+name,
-		"the unit cache of app runs on "+name+", which is not active", "the unit nginx of app cannot start on "+name+": it is masked")
-	l.standby.shell(t, "systemctl disable --now cache; systemctl unmask nginx")
-	l.noted(t, []string{name + " start cache", name + " stop cache"})
+		"the unit nginx of app cannot start on "+name+": it is masked")
+	l.standby.shell(t, "! systemctl start cache && systemctl disable cache && systemctl unmask nginx")
+	l.noted(t)
 	l.isWhole(t)
 }
 

@@ -109,8 +109,8 @@ var (
 	})
 	UnitEnabled = Define[Unit](Row{
 		Code: "unit-enabled", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
-		Title: "the unit {unit} of {alias} starts at boot on {host}", Reason: "then it would run beside the active host",
-		Remedy: "For a mount in /etc/fstab, add the option noauto. Otherwise run there: systemctl disable {name}",
+		Title: "the unit {unit} of {alias} starts at boot on {host}", Reason: "only its gate keeps it from running beside the active host",
+		Remedy: "The gate does not cover what the unit pulls in. Run there: systemctl disable {name}",
 	})
 	UnitMissing = Define[Unit](Row{
 		Code: "unit-missing", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Explains: []Code{UnitDown.Code},
@@ -118,9 +118,24 @@ var (
 		Remedy: "Install or repair it there, or correct its name in the file. " + seeUnit,
 	})
 	UnitOnStandby = Define[Unit](Row{
-		Code: "unit-on-standby", Kind: KindService, Severity: Warning,
-		Title: "the unit {unit} of {alias} runs on {host}, which is not active", Reason: "Murakumo has not started it, and no fence covers it",
-		Remedy: "Run there: systemctl stop {name}",
+		Code: "unit-on-standby", Kind: KindService, Severity: Warning, Lasts: time.Minute, NotedAtOnce: true,
+		Title: "the unit {unit} of {alias} was found running on {host}, which is not active", Reason: "Murakumo stops it there",
+		Remedy: "If it is a shared disk, check its file system. Find out what has started it: journalctl -e -u {name}",
+	})
+	StrayStays = Define[Unit](Row{
+		Code: "unit-stays-on-standby", Kind: KindService, Severity: Critical, Effect: Stops, Explains: []Code{UnitOnStandby.Code},
+		Title: "the unit {unit} of {alias} runs on {host}, which is not active, and does not stop", Reason: "{detail}",
+		Remedy: "No fence covers it. End what uses it there, or reset that host. " + seeUnit,
+	})
+	UnitsUngated = Define[AliasDetail](Row{
+		Code: "units-ungated", Kind: KindConfiguration, Severity: Warning, After: 30 * time.Second,
+		Title: "the units of {alias} can start on {host} while it is not active", Reason: "{detail}",
+		Remedy: "Repair that, and do not start them by hand meanwhile. Then run there: systemctl daemon-reload",
+	})
+	GateOpen = Define[AliasDetail](Row{
+		Code: "gate-open", Kind: KindService, Severity: Warning,
+		Title: "the gate of {alias} on {host} was opened by hand", Reason: "its units can run there beside the active host",
+		Remedy: "Before another host becomes active, run there: murakumo gate --close {alias}",
 	})
 	UnitsUnknown = Define[AliasDetail](Row{
 		Code: "units-unknown", Kind: KindService, Severity: Warning, Effect: Doubts, After: 5 * time.Second,

@@ -4,18 +4,18 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"murakumo/internal/database/fault"
+	"murakumo/internal/lib/fstab"
 	"murakumo/internal/lib/shell"
 )
 
 // This file detects that the disk of a data directory is not mounted. The mount point then looks
 // like an empty directory, and a copy would fill another disk.
 
-// fstab lists the disks. It is a variable so that a test can replace it.
-var fstab = "/etc/fstab"
+// fstabFile lists the disks. It is a variable so that a test can replace it.
+var fstabFile = "/etc/fstab"
 
 // CheckDisk returns an error if the data directory belongs to a disk that is not mounted.
 func (d *Dir) CheckDisk() error {
@@ -38,7 +38,7 @@ func (d *Dir) missingDisk() (dir string, err error) {
 		}
 	}
 	units, _ := filepath.Glob("/etc/systemd/system/*.*/*.mount") // the enabled ones; the pattern is valid
-	for _, file := range append(units, fstab) {
+	for _, file := range append(units, fstabFile) {
 		text, _ := os.ReadFile(file) // it need not exist
 		if dir := findMissing(path, mountPoints(string(text)), string(mounted)); dir != "" {
 			return dir, fault.DiskMissing.With(fault.Mount{Directory: shell.Word(dir), File: file}).Err()
@@ -81,9 +81,6 @@ func (d *Dir) mountPoint() string {
 	return path
 }
 
-// unescape decodes the escaped white space in /etc/fstab and mountinfo.
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
-
 // whereLine finds the mount point in a systemd unit.
 var whereLine = regexp.MustCompile(`(?m)^\s*Where=(.*\S)`)
 
@@ -93,11 +90,9 @@ func mountPoints(text string) (all []string) {
 	if unit := whereLine.FindStringSubmatch(text); unit != nil {
 		return unit[1:]
 	}
-	for line := range strings.Lines(text) {
-		fields := strings.Fields(line)
-		isEntry := len(fields) >= 4 && fields[0][0] != '#'
-		if isEntry && !slices.Contains(strings.Split(fields[3], ","), "noauto") {
-			all = append(all, unescape(fields[1]))
+	for _, line := range fstab.Parse(text) {
+		if !line.Has("noauto") {
+			all = append(all, line.Where)
 		}
 	}
 	return all
@@ -109,7 +104,7 @@ func findMissing(path string, points []string, mountinfo string) string {
 	mounted := map[string]bool{}
 	for line := range strings.Lines(mountinfo) {
 		if fields := strings.Fields(line); len(fields) > 4 {
-			mounted[unescape(fields[4])] = true
+			mounted[fstab.Unescape(fields[4])] = true
 		}
 	}
 	for _, point := range points {

@@ -45,9 +45,9 @@ func TestEarlierFiles(t *testing.T) {
 	needs.Root(t)
 	dir := t.TempDir()
 	f := &Dir{Path: filepath.Join(dir, "data"), StateDir: dir}
-	defer func(path string) { fstab = path }(fstab)
-	fstab = filepath.Join(dir, "fstab")
-	if err := errors.Join(os.Mkdir(f.Path, 0o755), os.WriteFile(fstab, []byte("UUID=1 "+f.Path+" ext4 nofail 0 2\n"), 0o644)); err != nil {
+	defer func(path string) { fstabFile = path }(fstabFile)
+	fstabFile = filepath.Join(dir, "fstab")
+	if err := errors.Join(os.Mkdir(f.Path, 0o755), os.WriteFile(fstabFile, []byte("UUID=1 "+f.Path+" ext4 nofail 0 2\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.ExpectDisk(); err != nil {
@@ -70,9 +70,9 @@ func TestEarlierFiles(t *testing.T) {
 func TestLinkToMissingDisk(t *testing.T) {
 	dir := t.TempDir()
 	disk, f := filepath.Join(dir, "disk"), &Dir{Path: filepath.Join(dir, "data"), StateDir: dir}
-	defer func(path string) { fstab = path }(fstab)
-	fstab = filepath.Join(dir, "fstab")
-	if err := errors.Join(os.Mkdir(disk, 0o755), os.Symlink("disk/mysql", f.Path), os.WriteFile(fstab, []byte("UUID=1 "+disk+" ext4 nofail 0 2\n"), 0o644)); err != nil {
+	defer func(path string) { fstabFile = path }(fstabFile)
+	fstabFile = filepath.Join(dir, "fstab")
+	if err := errors.Join(os.Mkdir(disk, 0o755), os.Symlink("disk/mysql", f.Path), os.WriteFile(fstabFile, []byte("UUID=1 "+disk+" ext4 nofail 0 2\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(what string, err error) {

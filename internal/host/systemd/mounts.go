@@ -41,6 +41,7 @@ func (Client) SourceOf(ctx context.Context, name string) (string, error) {
 }
 
 // PulledIn returns the other mounts that a start of a unit would mount, each after those above it.
+// One with a gate counts also while it is mounted.
 func (Client) PulledIn(ctx context.Context, name string) (mounts []Mount, _ error) {
 	first, ok := unitname.Full(name)
 	if !ok || !Runs() {
@@ -48,14 +49,14 @@ func (Client) PulledIn(ctx context.Context, name string) (mounts []Mount, _ erro
 	}
 	seen := map[string]bool{first: true}
 	for next := []string{first}; len(next) > 0; {
-		all, err := Read(ctx, mountProperties+",Requires,BindsTo,Wants", next...)
+		all, err := Read(ctx, mountProperties+",Requires,BindsTo,Wants,DropInPaths", next...)
 		if err != nil {
 			return nil, err
 		}
 		isFirst := next[0] == first
 		next = nil
 		for _, p := range all {
-			if !isFirst && !p.isIdle() {
+			if !isFirst && !p.isIdle() && !(p.is(".mount") && p.hasGate()) {
 				continue
 			}
 			if !isFirst && p.is(".mount") {
@@ -74,7 +75,7 @@ func (Client) PulledIn(ctx context.Context, name string) (mounts []Mount, _ erro
 
 // mayPullIn reports whether a unit can lead to a mount of a service. Most units need no other ones, which saves a process.
 func mayPullIn(unit string) bool {
-	return unit != "-.mount" && path.Ext(unit) != ".slice" && path.Ext(unit) != ".device" && !slices.Contains(bootTargets, unit)
+	return unit != "-.mount" && path.Ext(unit) != ".slice" && path.Ext(unit) != ".device" && !slices.Contains(BootTargets, unit)
 }
 
 // Mounted returns the mounts of this host. Their sources are those that the kernel shows.

@@ -43,7 +43,7 @@ func stopWithDependents(ctx context.Context, name string, seen map[string]bool) 
 	stopDependents := func(startsLater bool) {
 		for _, other := range s.units("RequiredBy", "BoundBy", "ConsistsOf") {
 			// A mount of fstab is required by local-fs.target.
-			if seen[other] || slices.Contains(bootTargets, other) || slices.Contains(s.units("Before"), other) != startsLater {
+			if seen[other] || slices.Contains(BootTargets, other) || slices.Contains(s.units("Before"), other) != startsLater {
 				continue
 			}
 			err := stopWithDependents(ctx, other, seen)

@@ -47,6 +47,10 @@ type Unit struct {
 	Enabled   bool          // it starts at boot
 	Restarts  int           // how often systemd has restarted it
 	StopLimit time.Duration // how long a whole stop can take by its own time limits; at most an hour
+	// LacksGate reports that the unit is loaded without [GateDropIn].
+	LacksGate bool
+	// IsPackagedServer reports that a package has installed the unit, or still may, and that it is no disk and no script.
+	IsPackagedServer bool
 }
 
 // unitProperties are the properties that this package reads of each unit.
@@ -58,7 +62,7 @@ const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,Unit
 	"MainPID,CPUUsageNSec,Wants," +
 	"ConditionResult,ConditionTimestampMonotonic,AssertResult,AssertTimestampMonotonic," +
 	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic," +
-	"Requires,Requisite,BindsTo,WantedBy,RequiredBy,BoundBy,ConsistsOf,Before"
+	"Requires,Requisite,BindsTo,WantedBy,RequiredBy,BoundBy,ConsistsOf,Before,FragmentPath,DropInPaths"
 
 // status is one look at a unit.
 type status struct {
@@ -73,6 +77,7 @@ func (s status) unit(name string) Unit {
 	p := s.Properties
 	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
 	u.Parts, u.HasMain, u.CPU = p.parts(), p.number("MainPID") > 0, p.cpu()
+	u.LacksGate, u.IsPackagedServer = p.lacksGate(), p.isPackagedServer()
 	if u.State != Running {
 		u.Reason, u.FailedRun, u.Queued = s.reason(), p.failedRun(), p.isQueued()
 		u.HasFailed = p.failure() != ""
@@ -198,15 +203,15 @@ func (p Properties) cpu() time.Duration {
 	return time.Duration(used)
 }
 
-// bootTargets are the targets that each boot starts.
-var bootTargets = []string{
+// BootTargets are the targets that each boot starts.
+var BootTargets = []string{
 	"default.target", "graphical.target", "multi-user.target", "basic.target", "sysinit.target",
 	"local-fs.target", "remote-fs.target", "swap.target", "sockets.target", "timers.target", "paths.target",
 }
 
 func (p Properties) isEnabled() bool {
 	return p["UnitFileState"] == "enabled" ||
-		slices.ContainsFunc(p.units("WantedBy", "RequiredBy"), func(unit string) bool { return slices.Contains(bootTargets, unit) })
+		slices.ContainsFunc(p.units("WantedBy", "RequiredBy"), func(unit string) bool { return slices.Contains(BootTargets, unit) })
 }
 
 const maxStopLimit = time.Hour

@@ -59,6 +59,7 @@ type Options struct {
 	Systemd UnitManager
 	Disks   Disks
 	Started *started.List
+	Gates   Gates
 	// Watchdog returns the one at a path. It and Machine are used only for an alias with a fence.
 	Watchdog func(path string) Watchdog
 	Machine  Machine
@@ -135,6 +136,7 @@ type shared struct {
 	ownInterface string                         // where that address was seen last; only findAddress uses it
 	finding      sync.Mutex                     // guards ownInterface: Decide and Run both look at their start
 	fence        *fence
+	gatekeeper   *gatekeeper
 	wakeAll      func() // see Duties.WakeAll
 	// restarts reports that this daemon ends, and leaves its duties to the next one.
 	restarts atomic.Bool
@@ -148,12 +150,14 @@ func New(o Options) *Duties {
 	d := &Duties{shared: shared{Options: o, settled: make(chan struct{}), tests: make(chan struct{}, maxTests)}}
 	d.rest.Calm = func(within time.Duration) bool { return d.Gossip.HearsAll(within) && len(d.Gossip.Refusing()) == 0 }
 	d.fence, d.wakeAll = newFence(&d.shared), d.WakeAll
+	d.gatekeeper = &gatekeeper{gates: o.Gates, changed: wake.New()}
 	return d
 }
 
 // Apply ends, changes and adds duties as another configuration wants.
 func (d *Duties) Apply(cfg *config.Config) {
 	d.EndUnused()
+	d.gatekeeper.apply(cfg)
 	for _, next := range cfg.ActivityChecks {
 		d.applyRounds(next)
 	}
@@ -195,6 +199,7 @@ func (d *Duties) Decide(ctx context.Context) error {
 	deciding.Go(func() { _ = d.rounds.Run(ctx) })
 	deciding.Go(func() { _ = d.single.Run(ctx) })
 	deciding.Go(func() { d.endHandshakes(ctx) })
+	deciding.Go(func() { d.gatekeeper.run(ctx) })
 	deciding.Wait()
 	return nil
 }

@@ -49,6 +49,7 @@ func (o *orphans) Run(ctx context.Context) error {
 	names := o.Started.Of(o.alias).Names
 	o.Log.Warn("stopping units that the file no longer has", "alias", o.alias, "units", names)
 	disks := unitDisks{o.shared, o.alias, o.Started.Of(o.alias).Listed}
+	o.closeGates(o.alias, names)
 	for _, name := range slices.Backward(names) {
 		for err := disks.stop(ctx, name); err != nil; err = disks.stop(ctx, name) {
 			if ctx.Err() == nil && o.stuck.Swap(&problem.Unit{Alias: o.alias, Unit: name, Name: shell.Word(name), Detail: err.Error()}) == nil {

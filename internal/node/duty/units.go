@@ -64,6 +64,8 @@ type units struct {
 	lives      availability.Lives
 	lastLine   lastLine
 	sight
+	gating
+	strays
 }
 
 // unitError is a failure of a start or a stop of units.
@@ -105,7 +107,7 @@ func (u *units) work(t failover.Transition) func(context.Context) error {
 	if !starts {
 		return u.counted(func(ctx context.Context) error { return u.stop(ctx, order, names) })
 	}
-	u.mayRun = true
+	u.wasStandby, u.mayRun = u.wasStandby || !u.mayRun, true
 	if u.tenure == nil {
 		u.tenure, u.endTenure = context.WithCancel(context.Background())
 	}
@@ -176,6 +178,7 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 // start makes all units run, in their order. A unit never runs on without those before it: if an
 // earlier one has died, the later ones are stopped first.
 func (u *units) start(ctx context.Context, order int, transition uint64, names []string) error {
+	hasStrays := u.takeOverStrays()
 	u.Started.Add(u.name, names)
 	if u.cfg.Load().Fence {
 		if err := u.fence.arm(ctx, u.name); err != nil {
@@ -190,13 +193,20 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 	for running < len(seen) && seen[running].State == systemd.Running {
 		running++
 	}
-	for i := len(seen) - 1; i > running; i-- {
+	firstToStop := running + 1
+	if hasStrays {
+		running, firstToStop = 0, 0
+	}
+	for i := len(seen) - 1; i >= firstToStop; i-- {
 		if seen[i].State == systemd.Stopped {
 			continue
 		}
 		if err := u.change(ctx, problem.UnitStopping, u.Systemd.Stop, names[i]); err != nil {
 			return err
 		}
+	}
+	if err := u.openGates(names); err != nil {
+		return unitError{err: err}
 	}
 	for i := running; i < len(names); i++ {
 		if i == len(names)-1 {
@@ -250,6 +260,7 @@ func (u *units) stop(ctx context.Context, order int, names []string) error {
 	if u.Started.Has(u.name) {
 		u.Started.Add(u.name, names) // one that a reload has added may run
 	}
+	u.closeGates(u.name, u.Started.Of(u.name).With(names))
 	for _, name := range slices.Backward(u.Started.Of(u.name).With(names)) {
 		if err := u.change(ctx, problem.UnitStopping, u.disks().stop, name); err != nil {
 			u.mu.Lock()

@@ -60,6 +60,9 @@ func (u *units) watch(ctx context.Context) error {
 		}
 		u.runCheck(ctx, &checking)
 		if next != nil {
+			u.findPulledIn(ctx, u.cfg.Load().Units)
+			u.keepGates()
+			u.stopStrays(ctx)
 			u.orderStops(ctx, orders)
 		}
 		select {
@@ -75,11 +78,14 @@ func (u *units) watch(ctx context.Context) error {
 func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	u.mu.Lock()
 	works, obstacle := u.works, u.missing()
-	displaced, began := u.displaced(), time.Now()
+	others, began := u.displaced(), time.Now()
+	if !u.mayRun {
+		others = append(others, u.gatedMounts()...)
+	}
 	u.asking = began
 	u.mu.Unlock()
 	asking, cancel := context.WithTimeout(ctx, showPatience)
-	seen, err := u.Systemd.Show(asking, slices.Concat(names, displaced)...)
+	seen, err := u.Systemd.Show(asking, slices.Concat(names, others)...)
 	cancel()
 	rest := min(restFactor*time.Since(began), maxRest)
 	u.addAwaited(ctx, seen)
@@ -341,7 +347,7 @@ func (u *units) obstacle() string {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.missing()
+	return cmp.Or(u.missing(), u.strayObstacle())
 }
 
 func (u *units) isWorking() bool {
@@ -410,9 +416,6 @@ func (u *units) problems() (all []problem.Problem) {
 		if unit.Enabled {
 			all = append(all, problem.UnitEnabled.With(about))
 		}
-		if !u.mayRun && u.isSeenAtRest() && (unit.State == systemd.Running || unit.State == systemd.Changing) {
-			all = append(all, problem.UnitOnStandby.With(about))
-		}
 	}
-	return all
+	return append(all, u.gateProblems()...)
 }

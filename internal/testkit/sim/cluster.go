@@ -333,6 +333,7 @@ func (h *Host) boot() *process {
 		Boot:      h.bootID(),
 		Disks:     fakeDisks{fakeSystemd{h, p}},
 		Started:   fakeStore{h, p},
+		Gates:     fakeGates{h, p},
 		Received:  func() (uint64, error) { return h.c.Net.Received(h.Addr), nil },
 		LinkUp: func() bool {
 			h.mu.Lock()

@@ -52,7 +52,7 @@ func (s fakeSystemd) SourceOf(_ context.Context, name string) (string, error) {
 
 func (s fakeSystemd) PulledIn(_ context.Context, name string) (mounts []systemd.Mount, _ error) {
 	for _, other := range s.host.unitNow(name).PullsIn {
-		if u := s.host.unitNow(other); u.State == systemd.Stopped {
+		if u := s.host.unitNow(other); u.State == systemd.Stopped || s.host.hasGate(other) {
 			mounts = append(mounts, u.mount())
 		}
 	}

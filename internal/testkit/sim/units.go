@@ -89,6 +89,7 @@ type machine struct {
 	watchdog Watchdog
 	started  []byte // the list of started units
 	boots    int
+	gates    gates
 }
 
 func (m *machine) unit(name string) *Unit {
@@ -246,6 +247,9 @@ func (s fakeSystemd) Start(ctx context.Context, name string) error {
 		if err := s.Start(ctx, other); err != nil {
 			return err
 		}
+	}
+	if !s.host.MayStart(name) {
+		return errGateClosed
 	}
 	if device := s.host.unitNow(name).Mounts; device != "" {
 		s.host.EditDisk(device, func(d *Disk) { d.IsMounted = true })
@@ -439,6 +443,7 @@ func (h *Host) powerOff() {
 	defer h.mu.Unlock()
 	h.machine.started, h.machine.disks = nil, nil
 	h.machine.boots++
+	h.machine.gates.open = nil
 	for _, u := range h.machine.units {
 		u.State = systemd.Stopped
 	}

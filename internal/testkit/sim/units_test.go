@@ -274,11 +274,9 @@ func TestUnitMistakes(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Hosts[0].EditUnit("server", func(u *sim.Unit) { u.Enabled = true })
 		c.Hosts[1].EditUnit("mount", func(u *sim.Unit) { u.Missing = "it is not installed" })
-		c.Hosts[2].EditUnit("disk", func(u *sim.Unit) { u.State = systemd.Running })
 		time.Sleep(5 * time.Second)
-		wantInWhy(t, c.Hosts[0], "starts at boot on server-01", "it is not installed", "runs on server-03, which is not active")
+		wantInWhy(t, c.Hosts[0], "starts at boot on server-01", "it is not installed")
 		wantStory(t, c)
-		c.Hosts[2].EditUnit("disk", func(u *sim.Unit) { u.State = systemd.Stopped })
 		c.Hosts[0].Shutdown()
 		time.Sleep(2 * time.Second)
 		wantStory(t, c, stops(1), starts(3))

@@ -1,0 +1,114 @@
+package gate
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"murakumo/internal/host/systemd"
+)
+
+// This file is the generator: it writes the drop-ins, and keeps a closed gate from failing the boot.
+
+const header = "# See murakumo gate.\n"
+
+// Generate writes all that systemd needs for the gates into a folder of units. program is this one.
+func (g Gates) Generate(folder, program string) error {
+	entries, err := g.List()
+	mounts, unread := readFstab(filepath.Join(g.Root, "/etc/fstab"))
+	out := output{folder: folder}
+	gated := map[string]string{} // has the gate of each unit
+	for _, e := range entries {
+		if e.PulledInBy != "" && slices.ContainsFunc(mounts, func(m mount) bool { return m.unit() == e.Unit && m.unitAtBoot() != "" }) {
+			continue // it has become a disk of each host
+		}
+		gated[e.Unit] = e.Gate()
+		out.demand(e.Unit, e.Gate(), e.Skip)
+		out.removeAtDowngrade(e.Daemon, program)
+		out.notAtBoot(e.Unit, "requires")
+		if strings.HasSuffix(e.Unit, ".mount") { // the boot would wait for its device in vain
+			out.notAtBoot(e.Unit, "wants")
+		}
+	}
+	for _, m := range mounts {
+		if gate := gated[m.unit()]; gate != "" {
+			// These run before systemd looks at the gate of the mount, and write to the disk.
+			for _, helper := range m.helpers() {
+				out.demand(helper, gate, true)
+			}
+		}
+	}
+	for _, m := range behind(mounts, gated) {
+		out.optionalAtBoot(m)
+	}
+	return errors.Join(err, unread, out.err)
+}
+
+// output is a folder of units. It goes on after an error: each gate counts.
+type output struct {
+	folder string
+	err    error
+}
+
+func (o *output) write(file, text string) {
+	o.err = errors.Join(o.err, writeFile(filepath.Join(o.folder, file), header+text))
+}
+
+func (o *output) link(file, to string) {
+	path := filepath.Join(o.folder, file)
+	err := os.MkdirAll(filepath.Dir(path), 0o755)
+	if err == nil {
+		err = os.Symlink(to, path)
+	}
+	if !errors.Is(err, fs.ErrExist) {
+		o.err = errors.Join(o.err, err)
+	}
+}
+
+// demand lets a unit start only while the gate of another one, or its own, is open.
+func (o *output) demand(unit, gateOf string, skip bool) {
+	key := "AssertPathExists"
+	if skip {
+		key = "ConditionPathExists"
+	}
+	o.write(filepath.Join(unit+".d", systemd.GateDropIn), fmt.Sprintf("[Unit]\n%s=%s\n", key, filepath.Join(openFolder, gateOf)))
+}
+
+// notAtBoot masks the links by which a boot would pull in a unit, or its automount. If local-fs.target
+// requires a unit that fails, the host is in emergency mode.
+func (o *output) notAtBoot(unit, dependency string) {
+	for _, target := range systemd.BootTargets {
+		o.link(filepath.Join(target+"."+dependency, unit), os.DevNull)
+		if strings.HasSuffix(unit, ".mount") {
+			o.link(filepath.Join(target+"."+dependency, automountOf(unit)), os.DevNull)
+		}
+	}
+}
+
+// optionalAtBoot lets the boot go on if a line of fstab fails. It is still tried, and waited for.
+func (o *output) optionalAtBoot(m mount) {
+	o.notAtBoot(m.unit(), "requires")
+	if name := m.unitAtBoot(); name != "" {
+		o.link(filepath.Join("local-fs.target.wants", name), "../"+name)
+	}
+}
+
+// plainPath matches a path that needs no quotes in a unit file or a shell.
+var plainPath = regexp.MustCompile(`^/[\w./+-]+$`)
+
+// removeAtDowngrade removes the gates when the daemon's unit starts a program that would never open them.
+// A package does that by itself, but a program can be replaced without a reload of systemd.
+func (o *output) removeAtDowngrade(daemon, program string) {
+	if !isUnit(daemon) || !plainPath.MatchString(program) {
+		return
+	}
+	const unknownCommand = 2 // the exit status
+	o.write(filepath.Join(daemon+".d", "murakumo-gate.conf"), fmt.Sprintf(
+		"[Service]\nExecStartPre=-/bin/sh -c '%s gate >/dev/null 2>&1; test $$? != %d || { rm -f %s; systemctl daemon-reload; }'\n",
+		program, unknownCommand, Generator))
+}
