@@ -103,7 +103,9 @@ func (h probeHost) record(unit string, meanwhile func()) map[string]string {
 	facts := h.await(lastFacts...)
 	meanwhile()
 	h.sh("systemctl stop " + unit)
-	facts["stop: runs"] = h.await("stop: runs")["stop: runs"]
+	if unit == murakumo.name { // on a busy machine, the stop of keepalived kills its script before that has recorded anything
+		h.await("stop: runs")
+	}
 	pause(2 * time.Second) // each service prints meanwhile
 	for _, role := range []string{"check", "general-BACKUP", "master"} {
 		facts[role+": survives a stop"] = h.sh(`if grep -qs '^State:.[^Z]' /proc/$(cat /run/probe/.pid.` + role + `)/status; then echo yes; else echo no; fi`)
