@@ -27,7 +27,7 @@ const (
 
 // What keeps the file system alive on a host. Each script ends when it does.
 const (
-	shellOnDisk  = "systemd-run -p Type=exec -p WorkingDirectory=/srv --unit shell sleep infinity"
+	shellOnDisk  = "systemd-run -p Type=notify -p NotifyAccess=all --unit shell sh -c 'cd /srv; systemd-notify --ready; exec sleep infinity'"
 	bindMount    = "mkdir -p /srv/www /mnt/www; mount --bind /srv/www /mnt/www"
 	ownNamespace = "systemd-run -p Type=notify -p NotifyAccess=all --unit shell unshare --mount sh -c 'systemd-notify --ready; exec sleep infinity'"
 	lazyUnmount  = shellOnDisk + "; umount --lazy /srv"

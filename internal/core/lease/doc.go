@@ -38,7 +38,8 @@
 //     the daemon resets its host itself, at the latest a second before the others stop waiting; see [Feeding].
 //  12. A failed stop. While units may run, a node does not write "released". With a watchdog,
 //     it stops to renew. Without one, it keeps the lease, and takes it again after a restart unless
-//     another node has it by then. That lease only keeps others out: it allows no action.
+//     another node has it by then. It also takes one that never had a holder, and asks for promises
+//     meanwhile. That lease only keeps others out: it allows no action.
 //  13. Listing. A node that could take the lease after the silence of rule 1, and does not want it,
 //     adds the candidates that the value lacks. That silence proves that no lease is valid, so no holder
 //     overlooks them in rule 3. Otherwise an unhealthy node could keep all new nodes waiting for ever.

@@ -73,6 +73,26 @@ func TestKeepModel(t *testing.T) {
 	})
 }
 
+// TestKeepFirstLease: the units have run since before the alias became exclusive, so their host has no lease yet.
+func TestKeepFirstLease(t *testing.T) {
+	playRuns(t, func(seed uint64, logLine func(string, ...any)) runResult {
+		m := newModel(seed, logLine)
+		m.calm = true
+		for i := range m.hosts {
+			m.hosts[i] = &host{index: i}
+		}
+		for _, h := range m.hosts {
+			m.join(h)
+		}
+		stuck := m.hosts[m.IntN(hostCount)]
+		stuck.stuck, stuck.standAside = true, time.Hour
+		if m.play(4 * modelLength); m.violation == "" && m.active() != stuck {
+			m.violation = "the host with the units does not have the lease"
+		}
+		return runResult{violation: m.violation}
+	})
+}
+
 // fence is what a host has for its units. A reboot leaves only the timeout.
 type fence struct {
 	timeout time.Duration // of its watchdog; 0: it has none

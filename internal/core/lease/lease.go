@@ -398,7 +398,9 @@ func (t *step) do(e Effect) { t.effects = append(t.effects, e) }
 func (t *step) wanted() bool { return t.Wish.Active && slices.Contains(t.Wish.Candidates, t.ID) }
 
 // keeps reports whether this node holds on to a lease that it does not want; see rule 12.
-func (t *step) keeps() bool { return t.Wish.Keep && !t.wanted() && t.holder() == t.ID }
+func (t *step) keeps() bool {
+	return t.Wish.Keep && !t.wanted() && (t.holder() == t.ID || t.Value.isUnclaimed())
+}
 
 // candidates returns those that the arbiter is to list.
 func (t *step) candidates() []ID {
@@ -423,6 +425,9 @@ func (t *step) tick() {
 	if !t.Holding {
 		if !t.wanted() && t.Wish.Length > 0 { // before the first wish, what a crash left may still be there
 			t.writeReleased() // again, in case it was lost
+		}
+		if t.keeps() && t.Value.isUnclaimed() {
+			t.ask() // the others wait as long as this node does, and must not be faster
 		}
 		t.take()
 		t.listOthers()
