@@ -141,7 +141,7 @@ var parts = []part{
 		downloads: [][]string{morePackages},
 		steps: []step{
 			{program: words("env GOARCH=arm64 go build ./...")},
-			{packages: install, except: words("TestRollingUpgrade"), flags: words("-parallel 2")},
+			{packages: install, except: words("TestRollingUpgrade TestGateOfPackage"), flags: words("-parallel 2")},
 		},
 	},
 	{
@@ -154,7 +154,7 @@ var parts = []part{
 		steps: []step{
 			{packages: words("./internal/testkit/compat")},
 			{packages: e2e, only: upgradeTests, flags: words("-parallel 4")},
-			{packages: install, only: words("TestRollingUpgrade")},
+			{packages: install, only: words("TestRollingUpgrade TestGateOfPackage")},
 		},
 	},
 	{

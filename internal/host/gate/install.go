@@ -40,10 +40,10 @@ func (g OfDaemon) Install(ctx context.Context, wanted []Entry, reload bool) erro
 	if !systemd.Runs() || len(wanted) == 0 && len(g.Installed()) == 0 {
 		return nil
 	}
-	if g.program == "" {
-		return errors.New("the path of this program is not known")
-	}
 	all, _ := g.List()
+	if len(all) == 0 && !isRunning(g.program) { // the way back to a release without gates may have removed them
+		return errors.New("the program has been replaced, so restart the daemon")
+	}
 	all = slices.DeleteFunc(all, func(e Entry) bool {
 		return e.Owner == g.owner || slices.ContainsFunc(wanted, func(w Entry) bool { return w.Unit == e.Unit })
 	})
@@ -59,6 +59,16 @@ func (g OfDaemon) Install(ctx context.Context, wanted []Entry, reload bool) erro
 		err = fmt.Errorf("a boot needs %s before its file system is mounted: move the program to that of / or /usr", g.program)
 	}
 	return err
+}
+
+// isRunning reports whether a path still leads to the program of this process.
+func isRunning(program string) bool {
+	present, err := os.Stat(program)
+	if err != nil {
+		return false
+	}
+	own, err := os.Stat("/proc/self/exe")
+	return err == nil && os.SameFile(present, own)
 }
 
 // isThereAtBoot reports whether a program is on a file system that is mounted before generators run.

@@ -58,12 +58,18 @@ var products = []product{{
 // release then runs with the files of another, for longer than a takeover needs.
 const unpacked = 15 * time.Second
 
+// lastPackage returns the package of the last release.
+func lastPackage(t *testing.T) string {
+	t.Helper()
+	last := compat.Last()
+	return one(t, once(t, last.Name, func(dir string) { build(t, last.Source(t), "v"+last.Name, "deb", "amd64", dir) })+"/*.deb")
+}
+
 // TestRollingUpgrade: three hosts with a database get the present package in place of that of the last release, one after the other,
 // and return. The primary stays where it is, and no confirmed row is lost. After each way, another host can take over.
 func TestRollingUpgrade(t *testing.T) {
 	needs.OnlySoak(t)
-	last := once(t, compat.Last().Name, func(dir string) { build(t, compat.Last().Source(t), "v"+compat.Last().Name, "deb", "amd64", dir) })
-	debs := map[string]string{"last": one(t, last+"/*.deb"), "present": uncompressed(t)}
+	debs := map[string]string{"last": lastPackage(t), "present": uncompressed(t)}
 	for _, p := range products {
 		t.Run(p.name, func(t *testing.T) {
 			s := &site{t: t, start: time.Now()}

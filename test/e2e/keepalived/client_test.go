@@ -58,7 +58,9 @@ func (l *lab) answerAs(name, network string) {
 	for _, protocol := range []string{"tcp4", "tcp6"} {
 		var server net.Listener
 		var err error
-		l.within(network, func() { server, err = (&net.ListenConfig{KeepAlive: quiet}).Listen(l.t.Context(), protocol, ":"+namePort) })
+		l.within(network, func() {
+			server, err = (&net.ListenConfig{KeepAlive: quiet}).Listen(l.t.Context(), protocol, ":"+namePort)
+		})
 		l.must(err)
 		l.t.Cleanup(func() { server.Close() })
 		go func() {
