@@ -132,10 +132,10 @@ var (
 		Title: "the units of {alias} can start on {host} while it is not active", Reason: "{detail}",
 		Remedy: "Repair that, and do not start them by hand meanwhile. Then run there: systemctl daemon-reload",
 	})
-	GateOpen = Define[AliasDetail](Row{
+	GateOpen = Define[Gate](Row{
 		Code: "gate-open", Kind: KindService, Severity: Warning,
 		Title: "the gate of {alias} on {host} was opened by hand", Reason: "its units can run there beside the active host",
-		Remedy: "Before another host becomes active, run there: murakumo gate --close {alias}",
+		Remedy: "Before another host becomes active, run there: murakumo gate --close {name}",
 	})
 	UnitsUnknown = Define[AliasDetail](Row{
 		Code: "units-unknown", Kind: KindService, Severity: Warning, Effect: Doubts, After: 5 * time.Second,
@@ -192,6 +192,11 @@ type (
 	Watchdog struct {
 		Device string
 		Since  time.Time
+	}
+	// Gate is that of a service. Name is the alias as an argument of a command.
+	Gate struct {
+		Alias string
+		Name  shell.Trusted
 	}
 	// Fenced is the holder of a lease that has to be reset, and how long others wait for that.
 	Fenced struct {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"murakumo/internal/host/disk"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/lib/fstab"
+	"murakumo/internal/lib/textfile"
 )
 
 // This file finds the lines of fstab that a gate concerns, by the rules of systemd.mount(5).
@@ -22,7 +22,7 @@ import (
 type mount struct{ fstab.Line }
 
 func readFstab(file string) (all []mount, _ error) {
-	data, err := os.ReadFile(file)
+	data, _, err := textfile.Read(file, textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

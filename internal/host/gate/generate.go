@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"murakumo/internal/host/systemd"
+	"murakumo/internal/lib/shell"
 )
 
 // This file is the generator: it writes the drop-ins, and keeps a closed gate from failing the boot.
@@ -110,5 +111,5 @@ func (o *output) removeAtDowngrade(daemon, program string) {
 	const unknownCommand = 2 // the exit status
 	o.write(filepath.Join(daemon+".d", "murakumo-gate.conf"), fmt.Sprintf(
 		"[Service]\nExecStartPre=-/bin/sh -c '%s gate >/dev/null 2>&1; test $$? != %d || { rm -f %s; systemctl daemon-reload; }'\n",
-		program, unknownCommand, Generator))
+		shell.Word(program), unknownCommand, shell.Word(Generator)))
 }

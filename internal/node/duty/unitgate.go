@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/host/disk"
 	"murakumo/internal/host/gate"
 	"murakumo/internal/host/systemd"
+	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/unitname"
 	"murakumo/internal/lib/wake"
 )
@@ -256,7 +257,7 @@ func (u *units) gateProblems() (all []problem.Problem) {
 		all = append(all, problem.StrayStays.With(*u.stubborn))
 	}
 	if u.isOpenByHand() {
-		all = append(all, problem.GateOpen.With(problem.AliasDetail{Alias: u.name}))
+		all = append(all, problem.GateOpen.With(problem.Gate{Alias: u.name, Name: shell.Word(u.name)}))
 	}
 	return all
 }

@@ -33,6 +33,7 @@ func TestWatchdogs(t *testing.T) {
 	s.wantEntries(first, map[string]int{expired: 1, watchdog: 0, ownReset: 1, reset: 1, plainUnmounted: 0})
 	first.cutCables(false)
 	s.awaitStandby(first)
+	first.sh("! systemctl start srv.mount && systemctl is-active local-fs.target && ! journalctl -b -t systemd-fsck | grep vdb")
 
 	s.begin("the test resets a host with a working watchdog")
 	first.setWatchdog(resets)
@@ -60,7 +61,8 @@ func TestWatchdogs(t *testing.T) {
 	s.must(err)
 }
 
-// setUpMount starts a service with only a mount, on the first guest.
+// setUpMount starts a service with only a mount, on the first guest. Its line in fstab lacks noauto, so only the gate
+// keeps a guest that was reset from mounting it, or from emergency mode.
 func (s *site) setUpMount() {
 	for _, g := range s.data {
 		g.sh(fmt.Sprintf(`echo 'options i6300esb heartbeat=%.0f' >/etc/modprobe.d/watchdog.conf
@@ -69,7 +71,7 @@ func (s *site) setUpMount() {
 			ln -s /dev/watchdog0 %[2]s
 			echo 'watchdog: %[2]s' >/etc/murakumo.d/watchdog.yml
 			mkfs.ext4 -q /dev/vdb
-			printf '[Mount]\nWhat=/dev/vdb\nWhere=/srv\n' >/etc/systemd/system/srv.mount
+			echo '/dev/vdb /srv ext4 defaults 0 2' >>/etc/fstab
 			systemctl disable --now nfs-server rpcbind.socket rpcbind
 			systemctl daemon-reload`, watchdogTimeout.Seconds(), device))
 	}
