@@ -14,10 +14,19 @@ import (
 // gateCommand needs neither the daemon nor the configuration: it is for the night in which those do not help.
 type gateCommand struct {
 	Open  string `xor:"gate" placeholder:"SERVICE" help:"let its units start on this host until the next boot, although it is not active"`
-	Close string `xor:"gate" placeholder:"SERVICE" help:"undo --open; the daemon then stops the units"`
+	Close string `xor:"gate" placeholder:"SERVICE" help:"undo --open; a running daemon then stops the units"`
 	// GenerateIn is for gate.Generator.
 	GenerateIn string `xor:"gate" hidden:""`
 }
+
+const (
+	afterOpen = `
+Nothing keeps these units from running on two hosts now. Make sure that the other hosts of the service are off.
+Then add the virtual IP, announce it with arping -U, and start the units in their order.
+Before another host returns, remove that address, stop the units, and run: murakumo gate --close %s
+`
+	afterClose = "\nThis has stopped no unit: only a running daemon does that. Remove a virtual IP that you have added.\n"
+)
 
 func (c gateCommand) run(gates gate.Gates, std stdio) error {
 	if c.GenerateIn != "" {
@@ -36,9 +45,11 @@ func (c gateCommand) run(gates gate.Gates, std stdio) error {
 	if err != nil {
 		return err
 	}
-	if showGates(gates, all, std) && c.Open != "" {
-		fmt.Fprintf(std.out, "\nNothing keeps these units from running on two hosts now. Make sure that the other hosts of the service are off,\n"+
-			"then start the units with systemctl. Before another host returns, run: murakumo gate --close %s\n", shell.Word(c.Open))
+	switch isOpenByHand := showGates(gates, all, std); {
+	case c.Open != "" && isOpenByHand:
+		fmt.Fprintf(std.out, afterOpen, shell.Word(c.Open))
+	case c.Close != "":
+		fmt.Fprint(std.out, afterClose)
 	}
 	return nil
 }

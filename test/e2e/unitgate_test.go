@@ -93,6 +93,7 @@ func (l *gateLab) standbyHasNothing(t *testing.T) {
 
 func (l *gateLab) startOnStandby(t *testing.T) {
 	l.isGated(t, l.standby, 2)
+	l.standby.prints(t, "systemctl is-enabled nginx", "disabled") // the scripts of packages ask that
 	l.standby.shell(t, "! systemctl start srv.mount && ! systemctl start backup && systemctl start nginx")
 	l.standbyHasNothing(t)
 	l.standby.prints(t, "systemctl status srv.mount", "zz-murakumo-gate.conf")
@@ -120,7 +121,8 @@ func (l *gateLab) bootStandby(t *testing.T) {
 		return want(fmt.Sprint(strings.Contains(string(out), "to-"+h.Name)), "false")
 	})
 	h.plug(t)
-	h.shell(t, "systemctl disable nginx backup")
+	h.prints(t, "mrkmctl why app", "the unit srv.mount of app starts at boot on "+h.Name, "noauto")
+	h.shell(t, "systemctl disable nginx backup; sed -i '1s/defaults/noauto/' /etc/fstab; systemctl daemon-reload")
 	l.isWhole(t)
 }
 

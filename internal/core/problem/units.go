@@ -110,7 +110,7 @@ var (
 	UnitEnabled = Define[Unit](Row{
 		Code: "unit-enabled", Kind: KindConfiguration, Severity: Warning, Spread: Shared,
 		Title: "the unit {unit} of {alias} starts at boot on {host}", Reason: "only its gate keeps it from running beside the active host",
-		Remedy: "The gate does not cover what the unit pulls in. Run there: systemctl disable {name}",
+		Remedy: "For a mount in /etc/fstab, add the option noauto. Otherwise run there: systemctl disable {name}",
 	})
 	UnitMissing = Define[Unit](Row{
 		Code: "unit-missing", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Explains: []Code{UnitDown.Code},

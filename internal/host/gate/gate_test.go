@@ -71,13 +71,13 @@ func has(folder, file string) bool {
 // TestBootGoesOn: the boot requires no line of fstab that a closed gate can fail, and still all others.
 func TestBootGoesOn(t *testing.T) {
 	lines := []struct {
-		line, unit          string
-		isRequired, isTried bool
+		line, unit           string
+		isLeftAlone, isTried bool
 	}{
 		{"/export/a /far none bind", "far.mount", false, true},
 		{"UUID=1 /srv/ ext4 defaults 0 2", "srv.mount", false, false},
 		{"/dev/b /srv/my\\040data ext4", `srv-my\x20data.mount`, false, true},
-		{"/dev/c /srv/later ext4 noauto", "srv-later.mount", false, false},
+		{"/dev/c /srv/later ext4 noauto", "srv-later.mount", true, false},
 		{"/srv/share /export none bind", "export.mount", false, true},
 		{"/srv/swap none swap sw", "srv-swap.swap", false, true},
 		{"/dev/d /d ext4 x-systemd.requires=srv.mount", "d.mount", false, true},
@@ -93,9 +93,9 @@ func TestBootGoesOn(t *testing.T) {
 	folder := generate(t, fstab)
 	for _, l := range lines {
 		wanted, _ := os.Readlink(filepath.Join(folder, "local-fs.target.wants", l.unit))
-		isRequired, isTried := !has(folder, "local-fs.target.requires/"+l.unit), wanted == "../"+l.unit
-		if isRequired != l.isRequired || isTried != l.isTried {
-			t.Errorf("%s: required: %v, tried: %v", l.line, isRequired, isTried)
+		isLeftAlone, isTried := !has(folder, "local-fs.target.requires/"+l.unit), wanted == "../"+l.unit
+		if isLeftAlone != l.isLeftAlone || isTried != l.isTried {
+			t.Errorf("%s: left alone: %v, tried: %v", l.line, isLeftAlone, isTried)
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/lib/shell"
@@ -31,9 +30,12 @@ func (g Gates) Generate(folder, program string) error {
 		gated[e.Unit] = e.Gate()
 		out.demand(e.Unit, e.Gate(), e.Skip)
 		out.removeAtDowngrade(e.Daemon, program)
-		out.notAtBoot(e.Unit, "requires")
-		if strings.HasSuffix(e.Unit, ".mount") { // the boot would wait for its device in vain
-			out.notAtBoot(e.Unit, "wants")
+		for _, target := range systemd.BootTargets {
+			// systemctl takes a mask for a link that enables the unit, so only one that exists gets it.
+			link := filepath.Join(target+".requires", e.Unit)
+			if _, err := os.Lstat(filepath.Join(g.Root, "/etc/systemd/system", link)); err == nil {
+				out.link(link, os.DevNull)
+			}
 		}
 	}
 	for _, m := range mounts {
@@ -42,6 +44,8 @@ func (g Gates) Generate(folder, program string) error {
 			for _, helper := range m.helpers() {
 				out.demand(helper, gate, true)
 			}
+			out.notAtBoot(m, "requires")
+			out.notAtBoot(m, "wants") // the boot would wait for its device in vain
 		}
 	}
 	for _, m := range behind(mounts, gated) {
@@ -80,20 +84,19 @@ func (o *output) demand(unit, gateOf string, skip bool) {
 	o.write(filepath.Join(unit+".d", systemd.GateDropIn), fmt.Sprintf("[Unit]\n%s=%s\n", key, filepath.Join(openFolder, gateOf)))
 }
 
-// notAtBoot masks the links by which a boot would pull in a unit, or its automount. If local-fs.target
+// notAtBoot masks the links by which a boot would pull in a line of fstab. If local-fs.target
 // requires a unit that fails, the host is in emergency mode.
-func (o *output) notAtBoot(unit, dependency string) {
-	for _, target := range systemd.BootTargets {
-		o.link(filepath.Join(target+"."+dependency, unit), os.DevNull)
-		if strings.HasSuffix(unit, ".mount") {
-			o.link(filepath.Join(target+"."+dependency, automountOf(unit)), os.DevNull)
+func (o *output) notAtBoot(m mount, dependency string) {
+	if unit := m.unitAtBoot(); unit != "" {
+		for _, target := range systemd.BootTargets {
+			o.link(filepath.Join(target+"."+dependency, unit), os.DevNull)
 		}
 	}
 }
 
 // optionalAtBoot lets the boot go on if a line of fstab fails. It is still tried, and waited for.
 func (o *output) optionalAtBoot(m mount) {
-	o.notAtBoot(m.unit(), "requires")
+	o.notAtBoot(m, "requires")
 	if name := m.unitAtBoot(); name != "" {
 		o.link(filepath.Join("local-fs.target.wants", name), "../"+name)
 	}

@@ -14,6 +14,11 @@ func (p Properties) hasGate() bool { return strings.Contains(p["DropInPaths"], "
 
 func (p Properties) lacksGate() bool { return p["LoadState"] == "loaded" && !p.hasGate() }
 
+// lacksNoauto reports whether only its gate keeps a line of fstab out of the boot. A mounted one shows the options of the kernel.
+func (p Properties) lacksNoauto() bool {
+	return p["SourcePath"] == "/etc/fstab" && p.is(".mount") && p.isDown() && !slices.Contains(strings.Split(p["Options"], ","), "noauto")
+}
+
 // packageFolders have the units of packages. The last one has those of init scripts.
 var packageFolders = []string{"/usr/lib/", "/lib/", "/run/systemd/generator.late/"}
 

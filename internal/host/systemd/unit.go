@@ -62,7 +62,7 @@ const unitProperties = "LoadState,LoadError,ActiveState,SubState,Job,Result,Unit
 	"MainPID,CPUUsageNSec,Wants," +
 	"ConditionResult,ConditionTimestampMonotonic,AssertResult,AssertTimestampMonotonic," +
 	"InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic," +
-	"Requires,Requisite,BindsTo,WantedBy,RequiredBy,BoundBy,ConsistsOf,Before,FragmentPath,DropInPaths"
+	"Requires,Requisite,BindsTo,WantedBy,RequiredBy,BoundBy,ConsistsOf,Before,FragmentPath,DropInPaths,SourcePath,Options"
 
 // status is one look at a unit.
 type status struct {
@@ -75,7 +75,7 @@ type status struct {
 
 func (s status) unit(name string) Unit {
 	p := s.Properties
-	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
+	u := Unit{Name: name, State: s.state(), Missing: s.missing(), Enabled: p.isEnabled() || p.lacksNoauto(), Restarts: p.number("NRestarts"), StopLimit: p.stopLimit()}
 	u.Parts, u.HasMain, u.CPU = p.parts(), p.number("MainPID") > 0, p.cpu()
 	u.LacksGate, u.IsPackagedServer = p.lacksGate(), p.isPackagedServer()
 	if u.State != Running {

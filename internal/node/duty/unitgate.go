@@ -253,8 +253,8 @@ func (u *units) gateProblems() (all []problem.Problem) {
 	if u.ungated != nil && len(u.cfg.Load().Units) > 0 {
 		all = append(all, problem.UnitsUngated.With(*u.ungated))
 	}
-	if u.strayObstacle() != "" {
-		all = append(all, problem.StrayStays.With(*u.stubborn))
+	if stray := u.stayingStray(); stray != nil {
+		all = append(all, problem.StrayStays.With(*stray))
 	}
 	if u.isOpenByHand() {
 		all = append(all, problem.GateOpen.With(problem.Gate{Alias: u.name, Name: shell.Word(u.name)}))

@@ -107,7 +107,8 @@ func (u *units) work(t failover.Transition) func(context.Context) error {
 	if !starts {
 		return u.counted(func(ctx context.Context) error { return u.stop(ctx, order, names) })
 	}
-	u.wasStandby, u.mayRun = u.wasStandby || !u.mayRun, true
+	u.wasStandby = u.wasStandby || !u.shouldRun && !u.Started.Has(u.name)
+	u.mayRun = true
 	if u.tenure == nil {
 		u.tenure, u.endTenure = context.WithCancel(context.Background())
 	}
@@ -259,6 +260,8 @@ func (u *units) noteVIPs(err error) {
 func (u *units) stop(ctx context.Context, order int, names []string) error {
 	if u.Started.Has(u.name) {
 		u.Started.Add(u.name, names) // one that a reload has added may run
+	} else if u.isOpenByHand() {
+		names = nil // an operator has started them, and this is the stop of a daemon that begins
 	}
 	u.closeGates(u.name, u.Started.Of(u.name).With(names))
 	for _, name := range slices.Backward(u.Started.Of(u.name).With(names)) {

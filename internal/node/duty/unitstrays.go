@@ -95,8 +95,19 @@ func (u *units) openGates(names []string) error {
 
 // strayObstacle returns which stray keeps this host from taking over, or "". The caller holds mu.
 func (u *units) strayObstacle() string {
-	if u.stubborn == nil || u.mayRun {
-		return ""
+	if stray := u.stayingStray(); stray != nil {
+		return "the unit " + stray.Unit + " runs on this standby, and does not stop"
 	}
-	return "the unit " + u.stubborn.Unit + " runs on this standby, and does not stop"
+	return ""
+}
+
+// stayingStray returns the stray whose stop has failed, or nil. The caller holds mu.
+func (u *units) stayingStray() *problem.Unit {
+	switch {
+	case !u.mayRun:
+		return u.stubborn
+	case !u.Started.Has(u.name): // a daemon that begins has found it
+		return u.stuck
+	}
+	return nil
 }

@@ -107,20 +107,25 @@ func TestStrayIsNotAdopted(t *testing.T) {
 	})
 }
 
-// TestStrayThatStays: a standby whose stray does not stop takes nothing over.
+// TestStrayThatStays: a standby whose stray does not stop takes nothing over, also with another daemon.
 func TestStrayThatStays(t *testing.T) {
-	oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive(); c.WithUnits(true) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		busyFor(c.Hosts[1], 30*time.Second)
-		mountByHand(c.Hosts[1])
-		time.Sleep(10 * time.Second)
-		wantInWhy(t, c.Hosts[0], "which is not active, and does not stop: target is busy")
-		c.Hosts[0].Shutdown()
-		c.Within(3*time.Second, "the third host takes over", func() string { return c.Acts(c.Hosts[2]) })
-		c.Within(time.Minute, "the stray is stopped", func() string { return runsOn(c, c.Hosts[2]) })
-		wantResets(t, c, 0, 0, 0)
-		c.Hosts[0].Start()
-		return c.Hosts[2]
-	})
+	for way, reread := range rereads {
+		t.Run(way, func(t *testing.T) {
+			oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive(); c.WithUnits(true) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				busyFor(c.Hosts[1], 40*time.Second)
+				mountByHand(c.Hosts[1])
+				reread(t, c.Hosts[1])
+				time.Sleep(20 * time.Second)
+				wantInWhy(t, c.Hosts[0], "which is not active, and does not stop: target is busy")
+				c.Hosts[0].Shutdown()
+				c.Within(3*time.Second, "the third host takes over", func() string { return c.Acts(c.Hosts[2]) })
+				c.Within(time.Minute, "the stray is stopped", func() string { return runsOn(c, c.Hosts[2]) })
+				wantResets(t, c, 0, 0, 0)
+				c.Hosts[0].Start()
+				return c.Hosts[2]
+			})
+		})
+	}
 }
 
 // TestGateOfPulledInMount: a disk that only a dependency names has the gate of its server, also after a move.
@@ -148,6 +153,8 @@ func TestGateOpenedByHand(t *testing.T) {
 		h := c.Hosts[1]
 		h.OpenGatesByHand()
 		mountByHand(h)
+		h.Shutdown()
+		h.Start()
 		time.Sleep(time.Minute)
 		wantStory(t, c)
 		wantInWhy(t, c.Hosts[0], "was opened by hand", "murakumo gate --close")

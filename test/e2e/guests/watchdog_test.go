@@ -79,8 +79,9 @@ func (s *site) setUpMount() {
 	const join = "ssh 10.0.0.1 cat /etc/murakumo.key | murakumo init --join 10.0.0.1"
 	s.data[0].sh("murakumo init --host 10.0.0.1 --voters 10.0.0.1,10.0.0.2,10.0.0.3" + service)
 	s.third.sh(join)
+	s.data[1].sh(join + " --host 10.0.0.2") // the arbiter begins when it has all voters
 	s.awaitKernel(s.data[0], plainMounted)
-	s.data[1].sh(join + " --host 10.0.0.2" + service)
+	s.data[1].sh("murakumo init" + service)
 	s.awaitStandby(s.data[1])
 }
 
