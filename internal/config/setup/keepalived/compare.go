@@ -157,7 +157,7 @@ func (tr Translation) HasInstances() bool { return tr.facts != nil }
 
 // Differences returns a remark for each thing that keepalived has understood in another way. They block.
 func (tr Translation) Differences(d *Dump, host Host) (all []Remark) {
-	theirs := reading{Dump: d, host: host, interfaces: tr.interfaces, values: map[topic]string{}}
+	theirs := reading{Dump: d, host: host, interfaces: tr.interfaces, made: tr.made, values: map[topic]string{}}
 	theirs.read()
 	for _, f := range tr.facts {
 		value, ok := theirs.values[f.topic]
@@ -179,6 +179,7 @@ type reading struct {
 	*Dump
 	host       Host
 	interfaces []string // that the file names
+	made       madeInterfaces
 	values     map[topic]string
 }
 
@@ -240,9 +241,9 @@ func (r reading) device(line, word string) string {
 // inFile returns an interface, or the one below it if keepalived has made it for use_vmac.
 func (r reading) inFile(name, base string) string {
 	if base == "" || slices.Contains(r.interfaces, name) {
-		return name
+		return r.made.lasting(name)
 	}
-	return base
+	return r.made.lasting(base)
 }
 
 var (
@@ -260,10 +261,10 @@ func (r reading) tracked(i *section) {
 		members = slices.DeleteFunc(slices.Clone(r.instances), func(other *section) bool { return other.values["Sync group"] != group })
 	}
 	var names, links []string
-	all := watchedIn(named(r.groups, strings.TrimSuffix(i.values["Sync group"], "{")))
+	all := r.watchedIn(named(r.groups, strings.TrimSuffix(i.values["Sync group"], "{")))
 	for _, m := range members {
 		names, links = append(names, m.name), append(links, r.links(m)...)
-		all = append(all, watchedIn(m)...)
+		all = append(all, r.watchedIn(m)...)
 	}
 	for _, w := range all {
 		if w.isLink() {
@@ -275,11 +276,14 @@ func (r reading) tracked(i *section) {
 	r.values[topic{subject, trackedAspect}], r.values[topic{subject, processesAspect}] = describeWatched(all, links)
 }
 
-func watchedIn(s *section) (all []watched) {
+func (r reading) watchedIn(s *section) (all []watched) {
 	for key, kind := range watchedLists {
 		for _, line := range s.lists[key] {
 			if m := watchedLine.FindStringSubmatch(line); m != nil {
 				weight, _ := strconv.Atoi(m[2])
+				if kind == "interface" {
+					m[1] = r.made.lasting(m[1])
+				}
 				all = append(all, watched{kind, m[1], weight, m[3] != ""})
 			}
 		}
@@ -298,7 +302,7 @@ func (r reading) links(i *section) []string {
 		return all
 	}
 	m := ownInterface.FindStringSubmatch(i.values["Interface"])
-	primary := cmp.Or(i.values["Configured interface"], r.inFile(m[1], m[2]))
+	primary := cmp.Or(r.made.lasting(i.values["Configured interface"]), r.inFile(m[1], m[2]))
 	all := append(in(addressLines(i), "dev"), primary)
 	if i.has("VRRP interface tracking disabled") {
 		all = slices.DeleteFunc(all, func(name string) bool { return name == primary })

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -63,11 +64,40 @@ func TestResults(t *testing.T) {
 	if got := tr.Results(ParseDump(text)); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
+	// Up to 2.2.4, there is only the status.
+	older := regexp.MustCompile(`(?m)^ +(Result|Init state) = .*\n`).ReplaceAllString(text, "")
+	for status, want := range map[string]Result{"GOOD": Passed, "BAD": Failed, "INIT": Unknown, "INIT/FAILED": Unknown} {
+		if got := tr.Results(ParseDump(strings.ReplaceAll(older, "Status = GOOD", "Status = "+status)))["/bin/c"]; got != want {
+			t.Errorf("with %s: got %v, want %v", status, got, want)
+		}
+	}
 	// With rise 3 and fall 3, the status lags behind the last result.
 	for count, want := range []Result{Failed, Passed, Passed, Failed, Failed, Passed} {
 		dump := ParseDump(strings.Replace(text, "Rise = 1\n   Fall = 1\n   Result = 1", fmt.Sprintf("Rise = 3\n   Fall = 3\n   Result = %d", count), 1))
 		if got := translateText(file, testHost).Results(dump)["/usr/bin/true"]; got != want {
 			t.Errorf("at %d: got %v, want %v", count, got, want)
 		}
+	}
+}
+
+// An interface of use_vmac stands for the one below it on both sides.
+func TestMadeInterfaceIsNoDifference(t *testing.T) {
+	file, text := running(t)
+	host := testHost
+	host.Resolve = func(path string) string { return strings.TrimPrefix(path, "/usr") }
+	file = strings.NewReplacer("16 dev eth1", "16 dev vrrp.1", "eth2 weight 5", "vrrp.1 weight 5").Replace(file)
+	text = strings.NewReplacer("16 dev eth1", "16 dev vrrp.1", "eth2 weight 5", "vrrp.1 weight 5", "eth2, weight 5", "vrrp.1, weight 5").Replace(text)
+	tr := translateText(file, host)
+	if got := tr.Differences(ParseDump(text), host); got != nil || strings.Contains(tr.Text, "vrrp.1") {
+		t.Errorf("got %v\n%s", got, tr.Text)
+	}
+}
+
+// Of two instances with one number, keepalived gives vrrp.1 to either.
+func TestUnknownMadeInterfaceBlocks(t *testing.T) {
+	const instance = "vrrp_instance %s {\ninterface %[1]s\nvirtual_router_id 1\nuse_vmac\ntrack_interface {\nvrrp.1\n}\n}\n"
+	tr := translateText(fmt.Sprintf(instance, "eth0")+fmt.Sprintf(instance, "eth1"), testHost)
+	if !tr.Blocked() || !strings.Contains(fmt.Sprint(tr.Remarks), "keepalived removes vrrp.1 when it stops") {
+		t.Errorf("got %v", tr.Remarks)
 	}
 }

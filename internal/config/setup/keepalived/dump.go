@@ -113,6 +113,8 @@ func (d *Dump) result(w watched) Result {
 		// The counter climbs from 0 to rise, jumps to its top there, and falls back to rise, from where it drops to 0.
 		count, rise := script.number("Result"), script.number("Rise")
 		passed = count == rise+script.number("Fall")-1 || 0 < count && count < rise
+	case w.kind == "script" && !script.has("Result") && (script.values["Status"] == "GOOD" || script.values["Status"] == "BAD"):
+		passed = script.values["Status"] == "GOOD" // up to 2.2.4, a dump has no counter
 	default:
 		return Unknown
 	}

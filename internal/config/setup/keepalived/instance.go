@@ -32,8 +32,13 @@ type instance struct {
 	grouped   bool // in a vrrp_sync_group
 }
 
+// interfaceOf returns the statement that names the interface of an instance, nil if there is none.
+func (t *translator) interfaceOf(s *Statement) *Statement {
+	return cmp.Or(s.find("interface"), t.global.find("default_interface"))
+}
+
 func (t *translator) instance(s *Statement) *instance {
-	i := &instance{Statement: s, link: cmp.Or(s.find("interface"), t.global.find("default_interface")).arg(1)}
+	i := &instance{Statement: s, link: t.lasting(s, t.interfaceOf(s).arg(1))}
 	i.priority = int(t.number(s.find("priority"), 100, bounds{1, ownerPriority}))
 	// keepalived ignores nopreempt and preempt_delay in these.
 	i.takesBack = strings.EqualFold(s.find("state").peek(1), "MASTER") || i.priority == ownerPriority
@@ -60,6 +65,7 @@ func (t *translator) instance(s *Statement) *instance {
 		if route.To.Addr().Is4() && !route.Via.IsValid() {
 			route.Scope = cmp.Or(route.Scope, "global") // unlike ip route, keepalived does not choose link
 		}
+		route.Dev = t.lasting(r, route.Dev)
 		i.routes = t.withRoute(i.routes, r, route.String, err)
 		i.needLink(route.Dev, r)
 	}
@@ -69,6 +75,7 @@ func (t *translator) instance(s *Statement) *instance {
 			text = strings.Replace(text, "dev ", "iif ", 1)
 		}
 		rule, err := iproute.ParseRule(text)
+		rule.Iif = t.lasting(r, rule.Iif)
 		i.rules = t.withRoute(i.rules, r, rule.String, err)
 		i.needLink(rule.Iif, r)
 	}
@@ -154,7 +161,7 @@ func (t *translator) vip(i *instance, s *Statement) {
 		t.refuse(s, "is no address: write it as 10.0.0.100/24")
 		return
 	}
-	v := config.VIP{Prefix: prefix, Interface: cmp.Or(s.value("dev"), i.link)}
+	v := config.VIP{Prefix: prefix, Interface: cmp.Or(t.lasting(s, s.value("dev")), i.link)}
 	i.listed = append(i.listed, v)
 	i.needLink(v.Interface, s)
 	if slices.Contains(t.VIPs, prefix.Addr()) {

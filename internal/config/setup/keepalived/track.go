@@ -37,6 +37,9 @@ func (t *translator) track(a *alias, in *Statement, own string, weighs bool) {
 				continue
 			}
 			seen[kind+" "+name] = true
+			if kind == "interface" {
+				name = t.lasting(s, name)
+			}
 			if kind == "interface" && (name == own || slices.Contains(a.trackedLinks(), name)) {
 				if s.option("weight") > 0 {
 					t.leave(s, "has no effect, as in keepalived: the instance is on this interface, or needs its link anyway")

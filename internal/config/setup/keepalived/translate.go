@@ -46,7 +46,8 @@ type Translation struct {
 
 	// For the comparison with a running keepalived:
 	facts      []fact
-	interfaces []string             // that the instances name
+	interfaces []string // that the instances name
+	made       madeInterfaces
 	sources    map[string][]watched // of each line of a check
 }
 
@@ -83,6 +84,7 @@ func Translate(statements []*Statement, host Host) Translation {
 		t.defined[strings.TrimPrefix(strings.TrimPrefix(s.Words[0], "vrrp_"), "track_")+" "+s.peek(1)] = s
 	}
 	t.findPlaceholders(t.file.Block)
+	t.made = t.findMade()
 
 	var instances []*instance
 	byName := map[string]*instance{}
