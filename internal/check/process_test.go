@@ -1,14 +1,20 @@
 package check
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/check/expr"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -67,4 +73,46 @@ func TestProcessCheck(t *testing.T) {
 			fails(t, probe, want)
 		}
 	}
+}
+
+// A process whose command line cannot be read fails no check, and is asked only once.
+func TestProcessThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var blocked atomic.Int32
+		returns := make(chan struct{})
+		defer close(returns)
+		files := &processFiles{read: func(path string) ([]byte, error) {
+			switch path {
+			case fmt.Sprintf("/proc/%d/cmdline", os.Getpid()):
+				return []byte("app\x00"), nil
+			case "/proc/1/cmdline":
+				blocked.Add(1)
+				<-returns
+			}
+			return nil, os.ErrNotExist
+		}}
+		run := func(args string, timeout time.Duration) error {
+			script, err := expr.Parse("process_check " + args)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			return script.Eval(ctx, func(ctx context.Context, c expr.Call) error { return files.check(c)(ctx) })
+		}
+		if err := run("['app']", hangsAfter/2); !errors.Is(err, ErrUnknown) || errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("during a slow scan: got %v", err)
+		}
+		for args, want := range map[string]error{"['app']": nil, "['app'], max=2": nil, "['app'], max=1": ErrUnknown, "['other']": ErrUnknown} {
+			if err := run(args, 4*hangsAfter); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", args, err, want)
+			}
+		}
+		if err := run("['app'], min=3", 4*hangsAfter); err == nil || errors.Is(err, ErrUnknown) {
+			t.Errorf("with too few in any case: got %v", err)
+		}
+		if n := blocked.Load(); n != 1 {
+			t.Errorf("%d reads are blocked", n)
+		}
+	})
 }
