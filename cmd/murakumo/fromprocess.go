@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -109,7 +110,10 @@ func (p processID) start() keepalivedStart {
 
 const (
 	dumpWithin = 10 * time.Second
-	maxDump    = 64 << 20
+	// dumpsLag is for how long further files are expected: each process of keepalived writes its own.
+	dumpsLag = 500 * time.Millisecond
+	dumpPoll = 20 * time.Millisecond
+	maxDump  = 64 << 20
 )
 
 // dump makes keepalived write what it has understood, and returns that.
@@ -136,6 +140,7 @@ func (p processID) dump(ctx context.Context) (*keepalived.Dump, error) {
 }
 
 // awaitDump calls ask, and returns the dump that the owner writes afterwards. Every user can put files into that folder.
+// It removes all dumps that the question has caused, also rejected ones: they have passwords, and others may be able to read them.
 func awaitDump(ctx context.Context, folder string, owner uint32, ask func() error) (*keepalived.Dump, error) {
 	pattern := folder + "/keepalived*.data" // with data_use_instance, the name has that of the instance
 	before := map[string]fs.FileInfo{}
@@ -151,6 +156,7 @@ func awaitDump(ctx context.Context, folder string, owner uint32, ask func() erro
 		old := before[name]
 		return info.ModTime().After(asked) && (old == nil || !os.SameFile(old, info) || !old.ModTime().Equal(info.ModTime()))
 	}
+	defer removeDumps(pattern, owner, isNew)
 	for {
 		names, _ := filepath.Glob(pattern)
 		for _, name := range names {
@@ -163,7 +169,27 @@ func awaitDump(ctx context.Context, folder string, owner uint32, ask func() erro
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(20 * time.Millisecond):
+		case <-time.After(dumpPoll):
+		}
+	}
+}
+
+// dumpName matches the files that the processes of keepalived write.
+var dumpName = regexp.MustCompile(`^keepalived(_parent|_check|_bfd)?(\..*)?\.data$`)
+
+// removeDumps removes the new dumps of an owner, also those that appear a moment later.
+func removeDumps(pattern string, owner uint32, isNew func(name string, info fs.FileInfo) bool) {
+	for range dumpsLag / dumpPoll {
+		time.Sleep(dumpPoll)
+		names, _ := filepath.Glob(pattern)
+		for _, name := range names {
+			info, err := os.Lstat(name)
+			if err != nil || !dumpName.MatchString(filepath.Base(name)) {
+				continue
+			}
+			if info.Mode().IsRegular() && info.Sys().(*syscall.Stat_t).Uid == owner && isNew(name, info) {
+				_ = os.Remove(name) // the comparison holds all the same
+			}
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// Only a dump counts that its owner has written after the question.
+// Only a dump counts that its owner has written after the question. No such file stays, and all others do.
 func TestAwaitDump(t *testing.T) {
 	const dump = " VRRP Instance = web\n------< Interfaces >------\n"
 	write := func(name string) error { return os.WriteFile(name, []byte(dump), 0o600) }
@@ -21,14 +21,14 @@ func TestAwaitDump(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, asked func(name string) error
 		otherOwner    uint32
-		counts        bool
+		counts, stays bool
 	}{
 		"new":             {before: nothing, asked: write, counts: true},
 		"replaced":        {before: write, asked: func(name string) error { return errors.Join(write(name+"x"), os.Rename(name+"x", name)) }, counts: true},
-		"stale":           {before: write, asked: nothing},
-		"of another user": {before: nothing, asked: write, otherOwner: 1},
+		"stale":           {before: write, asked: nothing, stays: true},
+		"of another user": {before: nothing, asked: write, otherOwner: 1, stays: true},
 		"open to others":  {before: nothing, asked: func(name string) error { return errors.Join(write(name), os.Chmod(name, 0o666)) }},
-		"a symbolic link": {before: nothing, asked: func(name string) error { return errors.Join(write(name+"x"), os.Symlink(name+"x", name)) }},
+		"a symbolic link": {before: nothing, asked: func(name string) error { return errors.Join(write(name+"x"), os.Symlink(name+"x", name)) }, stays: true},
 		"a hard link":     {before: nothing, asked: func(name string) error { return errors.Join(write(name+"x"), os.Link(name+"x", name)) }},
 	} {
 		folder := t.TempDir()
@@ -43,7 +43,31 @@ func TestAwaitDump(t *testing.T) {
 			if (d != nil) != c.counts || !c.counts && !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("%s: got %v, %v", name, d, err)
 			}
+			if _, err := os.Lstat(file); (err == nil) != c.stays {
+				t.Errorf("%s: the file has to stay: %v, got %v", name, c.stays, err)
+			}
 		})
+	}
+}
+
+// The dumps of keepalived's other processes are removed, too, although they come later.
+func TestNoDumpIsLeft(t *testing.T) {
+	folder := t.TempDir()
+	write := func(name string) error {
+		return os.WriteFile(filepath.Join(folder, name), []byte(" VRRP Instance = web\n------< Interfaces >------\n"), 0o600)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		time.AfterFunc(dumpsLag/2, func() {
+			if err := errors.Join(write("keepalived_parent.data"), write("keepalived_check.web.data"), write("keepalived-notes.data")); err != nil {
+				t.Error(err)
+			}
+		})
+		if _, err := awaitDump(t.Context(), folder, uint32(os.Geteuid()), func() error { return write("keepalived.data") }); err != nil {
+			t.Error(err)
+		}
+	})
+	if left, err := os.ReadDir(folder); len(left) != 1 || left[0].Name() != "keepalived-notes.data" {
+		t.Errorf("got %v, %v", left, err)
 	}
 }
 

@@ -3,6 +3,8 @@ package keepalived
 import (
 	"fmt"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,7 +20,24 @@ func TestTranslateAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for how, command := range map[string]string{"reload": "kill -HUP $(cat /run/murakumo.pid)", "restart": "murakumo -c /etc/murakumo.yml -d restart"} {
+	page, err := os.ReadFile("../../../docs/migration.md")
+	documented := string(regexp.MustCompile(`murakumo init --force .*`).Find(page))
+	if documented == "" {
+		t.Fatalf("the manual has no command for that (%v)", err)
+	}
+	for how, change := range map[string]func(active, standby *host){
+		"reload": func(active, _ *host) {
+			active.sh("cat /etc/murakumo.yml.new >/etc/murakumo.yml; kill -HUP $(cat /run/murakumo.pid)")
+		},
+		"init": func(active, standby *host) {
+			key, earlier := active.read("etc/murakumo.key"), active.read("etc/murakumo.yml")
+			standby.sh(strings.Replace(documented, "OTHER-HOST", active.address, 1))
+			active.sh(strings.Replace(documented, "OTHER-HOST", standby.address, 1))
+			if active.read("etc/murakumo.key") != key || active.read("etc/murakumo.yml.old") != earlier {
+				active.t.Error("the key or the earlier file is not kept")
+			}
+		},
+	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 			f := parseFile(data)
@@ -34,12 +53,19 @@ func TestTranslateAgain(t *testing.T) {
 					return nil
 				}))
 			}
-			a.sh("sed -i.new 's/ exact//' /etc/murakumo.yml")
+			for _, h := range l.hosts {
+				h.sh("sed -i.new 's/ exact//' /etc/murakumo.yml")
+			}
 			l.play(f.events[0])
 			hasOnly("10.0.0.100/32")
 			l.connect("10.0.0.100:" + namePort)
-			a.sh("cat /etc/murakumo.yml.new >/etc/murakumo.yml; " + command)
+			_, before := l.addresses()
+			change(a, l.host("b"))
 			hasOnly("10.0.0.100/24")
+			l.catchUp()
+			if _, takers := l.addresses(); slices.Contains(takers["10.0.0.100"][len(before["10.0.0.100"]):], "b") {
+				t.Error("b has taken the address meanwhile")
+			}
 			if got := request(l.client, "\n"); got != "an answer: a" {
 				t.Errorf("the client gets %s", got)
 			}

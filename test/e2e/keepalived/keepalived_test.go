@@ -191,6 +191,9 @@ func (l *lab) changeOver() (remarks []string) {
 		if m := switchLine.FindStringSubmatch(out); m != nil { // otherwise init has started the daemon
 			h.sh(m[1])
 		}
+		if left := h.sh("find /tmp -name 'keepalived*.data'"); left != "" {
+			l.t.Errorf("the change-over leaves this on %s:\n%s", h.name, left)
+		}
 		if m := joinLine.FindStringSubmatch(out); m != nil {
 			next, key = m[1], h.read("etc/murakumo.key")
 		}
