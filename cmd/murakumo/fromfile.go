@@ -136,7 +136,7 @@ func thisHost(daemon *config.Config) keepalived.Host {
 			return !listensAt(daemon, listen, udp) && isTaken(listen, udp)
 		},
 		Scripts: program.Scripts,
-		Examine: program.Examine,
+		Examine: program.ExamineScripts,
 	}
 }
 

@@ -172,9 +172,12 @@ func TestCommandWithBackgroundChild(t *testing.T) {
 // the output open.
 func TestCommandWithDetachedProcess(t *testing.T) {
 	noChildren(t)
-	needs.NoLeaks(t) // waits for the sink of its output, before noChildren looks
+	needs.NoLeaks(t)
 	ready, leave := fifo(t), fifo(t)
 	succeeds(t, sh(`setsid sh -c 'echo >"$0"; read line <"$1"' "$1" "$2" & read line <"$1"; exit 0`, ready, leave))
+	if pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil); err != unix.ECHILD {
+		t.Errorf("the sink of its output is a child of this process: %d, %v", pid, err)
+	}
 	f, err := os.OpenFile(leave, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)

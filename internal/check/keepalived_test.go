@@ -43,6 +43,30 @@ func TestKeepalivedCheckStartsService(t *testing.T) {
 	needs.NoLeaks(t)
 	begin, done := fifo(t), filepath.Join(t.TempDir(), "done")
 	succeeds(t, asKeepalived(t, shell(`(read line <"$1"; head -c 1000000 /dev/zero && touch "$2") &`, begin, done)))
+	release(t, begin)
+	awaitFile(t, done)
+}
+
+// The stop of the daemon ends a running check, but not the service that it has just started.
+func TestStopSparesServiceOfKeepalivedCheck(t *testing.T) {
+	ready, begin, done := fifo(t), fifo(t), filepath.Join(t.TempDir(), "done")
+	opened, _ := watch(t, ready)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	go func() {
+		<-opened
+		stop()
+	}()
+	if err := asKeepalived(t, shell(`(: >"$1"; read line <"$2"; touch "$3") & wait`, ready, begin, done))(ctx); err == nil {
+		t.Error("it has succeeded")
+	}
+	release(t, begin)
+	awaitFile(t, done)
+}
+
+// release lets a service continue that waits at the fifo begin.
+func release(t *testing.T, begin string) {
+	t.Helper()
 	if err := needs.Poll(func() error {
 		f, err := os.OpenFile(begin, os.O_WRONLY|syscall.O_NONBLOCK, 0) // fails without a reader
 		if err == nil {
@@ -52,7 +76,6 @@ func TestKeepalivedCheckStartsService(t *testing.T) {
 	}); err != nil {
 		t.Fatalf("the service is gone: %v", err)
 	}
-	awaitFile(t, done)
 }
 
 // Each line runs, also after one that fails, and they run at the same time: each waits for the other at a fifo.

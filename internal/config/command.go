@@ -32,16 +32,21 @@ func (l *loader) findProgram(v tree.Value, at tree.Place, argv []string) bool {
 
 // checkCommand looks for mistakes in a command whose program exists.
 func (l *loader) checkCommand(v tree.Value, at tree.Place, argv Command) {
-	switch err := l.programs(at, v.Key).CheckCommand(argv); {
-	case err == nil:
-	case l.Starting, l.Running:
-		l.Warning(at, v.Key, "%s", err)
-	default:
-		l.Problem(at, v.Key, "%s", err)
-	}
+	l.commandMistake(at, v.Key, l.programs(at, v.Key).CheckCommand(argv))
 	l.noShell(v, argv)
 	l.cloudKeys(v, argv)
 	l.lookalikes(v)
+}
+
+// commandMistake reports an error, unless it is nil. It does not keep a node from starting.
+func (l *loader) commandMistake(at tree.Place, key string, err error) {
+	switch {
+	case err == nil:
+	case l.Starting, l.Running:
+		l.Warning(at, key, "%s", err)
+	default:
+		l.Problem(at, key, "%s", err)
+	}
 }
 
 // argv reads the words of a command: a sequence, or a text that is split at blanks. There is at

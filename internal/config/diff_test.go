@@ -114,6 +114,9 @@ func keyOf(field string, now, next *Config) string {
 	return "Config." + field
 }
 
+// hasOwnGrace reports a Grace that no file can have: only the key scripts sets it.
+func hasOwnGrace(r failover.HealthRule) bool { return r.Grace != 0 && r.Grace != keepalivedCheckGrace }
+
 // Diff finds a change of any field. A running daemon applies it or keeps its value, as the row of the key
 // requires.
 func TestEveryDifference(t *testing.T) {
@@ -159,6 +162,11 @@ func TestEveryDifference(t *testing.T) {
 			return d.UnitRule.Init != 0 || d.UnitRule.Follows || d.UnitCheck == nil && d.UnitRule != failover.HealthRule{}
 		}) {
 			continue // only unit-check has that rule, and no keys for these
+		}
+		if slices.ContainsFunc(next.HealthChecks, func(h HealthCheck) bool { return hasOwnGrace(h.Rule) }) || slices.ContainsFunc(next.Duties, func(d Duty) bool {
+			return hasOwnGrace(d.UnitRule) || slices.ContainsFunc(d.RankChecks, func(c RankCheck) bool { return hasOwnGrace(c.Rule) })
+		}) {
+			continue
 		}
 		changes := Diff(now, &next)
 		if len(changes) == 0 {

@@ -230,6 +230,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	l.readFollow(given, e)
 	e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
 	readUnitRule(has, e)
+	l.readScripts(given, e)
 	if has("check") || has("follow") {
 		e.check.Name, e.check.inAlias = e.Name, true
 		c.HealthChecks = append(c.HealthChecks, e.check)
@@ -261,7 +262,6 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		}
 	}
 	l.checkHooks(given, &e.duty)
-	l.readScripts(given, e)
 	l.checkUnits(given, &e.duty)
 	l.checkRanks(given, &e.duty)
 	l.checkClientCheck(given["client-check"], &e.duty)

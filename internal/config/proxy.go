@@ -228,8 +228,8 @@ func (l *loader) checkProxy(listener tree.Value, given map[string]tree.Value, p 
 		}
 		l.blockedByMySQL(given["check"], p.Check, func(host string) bool { return host == "127.0.0.1" }, ports...)
 	}
-	if p.Check != nil {
-		p.Check.Keepalived = p.KeepalivedScripts
+	if p.Check != nil && p.KeepalivedScripts {
+		l.runAsKeepalived(given["check"], p.Check)
 	}
 	l.noteRoleChecks(given["check"], p.Check, false, p.Backends)
 	if p.UDP && (p.SendProxy != 0 || len(p.AcceptProxyFrom) > 0) {

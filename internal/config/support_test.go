@@ -38,6 +38,7 @@ var programs = fstest.MapFS{
 	"usr/local/sbin/by-curl":      {Mode: 0o755, Data: []byte("#!/bin/sh\ncurl https://api.hetzner.cloud/v1/floating_ips\n")},
 	"usr/local/sbin/no-cloud":     {Mode: 0o755, Data: []byte("#!/bin/sh\n# as in aws and az\nsystemctl start laws\n")},
 	"usr/bin/killall":             {Mode: 0o755},
+	"usr/bin/setpriv":             {Mode: 0o755},
 	"usr/bin/systemctl":           {Mode: 0o755},
 	"usr/local/bin/has_gateway":   {Mode: 0o755},
 	"bin/sh":                      {Mode: 0o755},

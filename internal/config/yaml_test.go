@@ -82,6 +82,11 @@ func TestYAMLRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	try(sample)
+	translated, err := readAliasWith("scripts: keepalived, check: /usr/bin/env")
+	if err != nil {
+		t.Fatal(err)
+	}
+	try(translated)
 	for _, key := range slices.Sorted(maps.Keys(keyCases)) {
 		if key == "init-script" {
 			continue // it does not run here, so keys would be missing
@@ -96,7 +101,7 @@ func TestYAMLRoundTrip(t *testing.T) {
 	for _, field := range []string{"Confirm", "Init", "Follows"} {
 		seen["Config.Duties.RankChecks.Rule."+field] = true // nor these
 	}
-	for _, field := range []string{"Init", "Follows"} {
+	for _, field := range []string{"Init", "Follows", "Grace"} {
 		seen["Config.Duties.UnitRule."+field] = true
 	}
 	for _, path := range allFields(reflect.TypeFor[Config](), "Config") {

@@ -7,6 +7,8 @@ type HealthRule struct {
 	// Interval is the time from the start of one check to the start of the next. A check that
 	// takes longer than Timeout has failed.
 	Interval, Timeout time.Duration
+	// Grace is how long a check may need to end after its Timeout. Meanwhile no further failure counts.
+	Grace time.Duration
 	// Confirm is the time from the first failure of a healthy service to the next check;
 	// 0 is Interval.
 	Confirm time.Duration
@@ -22,7 +24,7 @@ type HealthRule struct {
 
 // Lag returns the longest time from the failure of a service until it counts as unhealthy.
 func (r HealthRule) Lag() time.Duration {
-	return time.Duration(r.Fall) * (r.Interval + r.Timeout)
+	return time.Duration(r.Fall) * (r.Interval + r.Timeout + r.Grace)
 }
 
 // Health is the health of a service on this node.

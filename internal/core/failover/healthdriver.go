@@ -129,12 +129,17 @@ type attempt struct {
 	cancel  context.CancelFunc
 	limit   *time.Timer
 	timeout time.Duration
+	ending  context.Context // done when the check has returned, or the Grace of its rule is over
 }
 
-func begin(ctx context.Context, timeout time.Duration, check func(context.Context) error) *attempt {
-	a := &attempt{result: make(chan error, 1), limit: time.NewTimer(timeout + grace), timeout: timeout}
-	ctx, a.cancel = context.WithTimeout(ctx, timeout)
-	go func() { a.result <- check(ctx) }()
+func begin(ctx context.Context, rule HealthRule, check func(context.Context) error) *attempt {
+	ending, ended := context.WithTimeout(ctx, rule.Timeout+rule.Grace)
+	a := &attempt{result: make(chan error, 1), limit: time.NewTimer(rule.Timeout + grace), timeout: rule.Timeout, ending: ending}
+	ctx, a.cancel = context.WithTimeout(ctx, rule.Timeout)
+	go func() {
+		defer ended()
+		a.result <- check(ctx)
+	}()
 	return a
 }
 
@@ -199,8 +204,8 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 
 	var (
 		running *attempt // its result is awaited
-		// hanging has ignored its timeout. Until it returns, each check counts as failed and none
-		// is started. Its result is ignored.
+		// hanging has ignored its timeout. Until it returns, no check is started, and after its
+		// Grace each one counts as failed. Its result is ignored.
 		hanging *attempt
 	)
 	defer func() {
@@ -213,9 +218,13 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 		// when the result comes.
 		var result <-chan error
 		var limit, start <-chan time.Time
-		if running != nil {
+		var ending <-chan struct{}
+		switch {
+		case running != nil:
 			result, limit = running.result, running.limit.C
-		} else {
+		case hanging != nil && hanging.ending.Err() == nil:
+			ending = hanging.ending.Done()
+		default:
 			start = next.C
 		}
 		select {
@@ -232,6 +241,7 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 			hanging, running = running, nil
 			hanging.end()
 			use(overdue(fmt.Sprintf("no result within %v", hanging.timeout)))
+		case <-ending:
 		case <-start:
 			if due = due.Add(rule.Interval); time.Since(due) > 0 {
 				// Checks took longer than that, or the host was suspended. Missed ones are not
@@ -244,7 +254,7 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 				continue
 			}
 			hanging = nil
-			running = begin(ctx, rule.Timeout, d.Starts.turn(check))
+			running = begin(ctx, rule, d.Starts.turn(check))
 		case c := <-d.changes:
 			due = due.Add(c.rule.Interval - rule.Interval)
 			rule = c.rule

@@ -186,6 +186,32 @@ func TestCheckThatIgnoresItsContext(t *testing.T) {
 	})
 }
 
+// TestSlowEndIsOneFailure: a check that needs its Grace to end has failed once. One that needs more fails again.
+func TestSlowEndIsOneFailure(t *testing.T) {
+	for takes, want := range map[time.Duration]int{1250 * time.Millisecond: 0, 3250 * time.Millisecond: 0, 6 * time.Second: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			var r recorder
+			var started atomic.Int32
+			stop := start(t, NewHealthDriver(HealthDriver{
+				Name: "web", Addr: func() netip.Addr { return self },
+				Rule: HealthRule{Interval: time.Second, Timeout: time.Second, Grace: 3 * time.Second, Rise: 100, Fall: 2, Init: Healthy},
+				Check: func(context.Context) error {
+					if started.Add(1) == 1 {
+						time.Sleep(takes)
+					}
+					return nil
+				},
+				Publish: func(Health) {}, Shell: r.shell(),
+			}))
+			time.Sleep(10 * time.Second)
+			stop()
+			if got := r.acts(); len(got) != want || started.Load() < 2 {
+				t.Errorf("a run of %v: %d probes, transitions %+v", takes, started.Load(), got)
+			}
+		})
+	}
+}
+
 // prober is a check that can be broken and counts its runs.
 type prober struct {
 	mu      sync.Mutex

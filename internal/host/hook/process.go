@@ -98,11 +98,8 @@ type job struct {
 // times grace after ctx is done.
 func runProcess(ctx context.Context, log *slog.Logger, p job) error {
 	path, err := program.Find(p.command[0])
-	if err == nil {
-		err = program.CheckWrapped(path, p.command[1:])
-	}
 	argv := slices.Concat([]string{path}, p.command[1:], p.args)
-	if err == nil && p.keepalived {
+	if err == nil && (p.keepalived || program.IsWrapped(p.command)) {
 		err = program.CheckScripts(argv)
 	}
 	if err != nil {

@@ -14,7 +14,7 @@ func TestWrappedScriptIsCheckedAtEachRun(t *testing.T) {
 	if err := os.WriteFile(script, []byte("#!/bin/sh\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	hook := job{command: []string{"/bin/sh", "-c", `test -x "${1}"`, "sh", script}}
+	hook := job{command: []string{"/bin/sh", "-c", `exec "${1}" "$MURAKUMO_RANK"`, "sh", script}}
 	run := func() error { return runProcess(t.Context(), slog.New(slog.DiscardHandler), hook) }
 	if err := run(); err != nil {
 		t.Fatal(err)

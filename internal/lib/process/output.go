@@ -83,7 +83,7 @@ func (c Command) endOutput(o *output) {
 		o.sink, o.sinkErr = startSink(o.pipes)
 	}
 	if o.sink != nil {
-		o.sink.takeOver()
+		o.sinkErr = o.sink.takeOver()
 	}
 	if c.LeftBehind != nil {
 		c.LeftBehind(o.sinkErr)

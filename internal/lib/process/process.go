@@ -93,7 +93,7 @@ func (c Command) Run(ctx context.Context) error {
 			c.endOutput(out)
 			return ErrContinues
 		}
-		err = cmp.Or(c.stop(cmd, exited), ctx.Err())
+		err = cmp.Or(c.stop(cmd, exited, ctx.Err()), ctx.Err())
 	}
 	var hurry <-chan struct{}
 	if c.Keepalived && err == nil { // a script that has succeeded must not miss its timeout because of a child
@@ -108,15 +108,20 @@ func (c Command) Run(ctx context.Context) error {
 	return err
 }
 
-// stop ends a running program with its group, and returns the result of the program.
-func (c Command) stop(cmd *exec.Cmd, exited <-chan error) error {
+// stop ends a running program with its group, and returns the result of the program. A script of
+// keepalived loses its group only at its timeout: it may just have started a service.
+func (c Command) stop(cmd *exec.Cmd, exited <-chan error, why error) error {
+	signal := func(sig syscall.Signal) { signalGroup(cmd, sig) }
+	if c.Keepalived && errors.Is(why, context.Canceled) {
+		signal = func(sig syscall.Signal) { _ = cmd.Process.Signal(sig) } // it fails if the script has ended
+	}
 	deadline := time.Now().Add(c.Grace)
 	if c.Grace > 0 {
-		signalGroup(cmd, syscall.SIGTERM)
+		signal(syscall.SIGTERM)
 	}
 	select {
 	case <-time.After(c.Grace):
-		signalGroup(cmd, syscall.SIGKILL)
+		signal(syscall.SIGKILL)
 		return <-exited
 	case err := <-exited:
 		switch {
@@ -125,7 +130,7 @@ func (c Command) stop(cmd *exec.Cmd, exited <-chan error) error {
 		case cmd.ProcessState.Exited():
 			return err // keepalived leaves the children to a script that handles the signal
 		}
-		signalGroup(cmd, syscall.SIGKILL)
+		signal(syscall.SIGKILL)
 		return err
 	}
 }

@@ -14,16 +14,17 @@ import (
 // without a reader would kill such a service, and a file would grow without a limit. The sink
 // outlives this process, and ends when the last writer does.
 //
-// It begins to read when its input is closed: by takeOver, or by the death of this process.
+// A shell starts it after takeOver or the death of this process, and exits. So it is a child of
+// the first process, which collects its status, and costs this one no thread and no descriptor.
 type sink struct {
 	cmd   *exec.Cmd
-	input io.Closer
+	input io.WriteCloser
 }
 
 // sinkScripts has the script of a sink for one pipe, and for two.
 var sinkScripts = map[int]string{
-	1: "read line; exec cat <&3",
-	2: "read line; cat <&3 & exec cat <&4",
+	1: "read line; cat <&3 &",
+	2: "read line; cat <&3 & cat <&4 &",
 }
 
 func startSink(pipes []*os.File) (*sink, error) {
@@ -63,10 +64,10 @@ func reopen(pipe *os.File) (*os.File, error) {
 	return os.Open(path)
 }
 
-// takeOver lets the sink read. A goroutine collects its exit status, and ends with it.
-func (s *sink) takeOver() {
-	s.input.Close()
-	go s.cmd.Wait()
+// takeOver lets the sink read, and waits until its shell has exited.
+func (s *sink) takeOver() error {
+	_, _ = io.WriteString(s.input, "\n") // it fails only if the shell has died, which Wait reports
+	return s.cmd.Wait()
 }
 
 // dismiss ends a sink that is not needed. It can fail only if the sink has ended already.

@@ -38,44 +38,6 @@ func Examine(command []string) error {
 // CanStart returns why the kernel could not start a command, nil if it could. It does not look at the arguments.
 func CanStart(command []string) error { return Examine(command[:1]) }
 
-// CheckWrapped returns an error if another user can change a script that a shell runs as "${1}", "${2}" and so on. That is the
-// form in which murakumo init wraps the scripts of keepalived, and [Find] sees only the shell. file is the program of the command.
-func CheckWrapped(file string, args []string) error {
-	text := slices.Index(args, "-c") + 1
-	if text == 0 || text+1 >= len(args) || args[text+1] != "sh" || !strings.Contains(args[text], `"${1}"`) {
-		return nil
-	}
-	return onlyUnsafe(Rules{}.CheckCommand(append([]string{file}, args...)))
-}
-
-// CheckScripts returns an error if another user can change a script among the words of a command, or a program that a shell among
-// them starts: /bin/sh FILE, or -c TEXT sh PROGRAM. murakumo init wraps the scripts of keepalived in that way.
-func CheckScripts(command []string) error {
-	if err := onlyUnsafe(Rules{}.CheckCommand(command)); err != nil {
-		return err
-	}
-	r := Rules{runsAs: ownUser(command)}.withDefaults()
-	r.ForeignPath = r.runsAs != 0
-	for i := 1; i < len(command); i++ {
-		isStarted := command[i-1] == "/bin/sh" || i > 2 && command[i-3] == "-c" && command[i-1] == "sh"
-		if !isStarted || !path.IsAbs(command[i]) {
-			continue
-		}
-		if err := onlyUnsafe(r.checkScript(command[i])); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// onlyUnsafe returns an error if it is an UnsafeError. The shell reports other mistakes, and goes on with its next script.
-func onlyUnsafe(err error) error {
-	if _, isUnsafe := errors.AsType[*UnsafeError](err); !isUnsafe {
-		return nil
-	}
-	return err
-}
-
 // StartError returns the reason for an error of the kernel at the start of a program. The kernel's own "no such file or
 // directory" can mean the interpreter.
 func StartError(file string, err error) error {
@@ -96,12 +58,6 @@ func (r Rules) CheckCommand(command []string) error {
 	}
 	if r.runsAs = ownUser(command); r.runsAs != 0 {
 		r.ForeignPath = true // that user may own folders and links on the way
-	}
-	if wrapped := asOtherUser(command, clearGroups); wrapped != nil {
-		if err := r.checkScript(wrapped[0]); err != nil {
-			return err
-		}
-		command = wrapped
 	}
 	name := strings.TrimRight(path.Base(command[0]), "0123456789.")
 	expected := slices.Contains(interpreters, name) // a script

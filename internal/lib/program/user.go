@@ -3,32 +3,28 @@ package program
 import (
 	"os/user"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// The options with which setpriv sets the groups of a user, or none but the main one.
-const initGroups, clearGroups = "--init-groups", "--clear-groups"
-
-// asOtherUser returns the command that setpriv runs with this option for groups, nil if the command is something else.
-func asOtherUser(command []string, groups string) []string {
-	if len(command) < 5 || path.Base(command[0]) != "setpriv" || command[3] != groups || !path.IsAbs(command[4]) {
-		return nil
-	}
-	return command[4:]
-}
-
 // ownUser returns the ID of the user as which a command runs its script, if the script then has no rights but that user's own.
-// That user gains nothing by changing it. It returns 0 for all commands but this form:
+// That user gains nothing by changing it. It returns 0 for all commands but this form, with names or numbers:
 //
 //	setpriv --reuid=USER --regid=GROUP --init-groups|--clear-groups PROGRAM…
 func ownUser(command []string) uint32 {
-	if asOtherUser(command, initGroups) == nil && asOtherUser(command, clearGroups) == nil {
+	if len(command) < 5 || path.Base(command[0]) != "setpriv" || !path.IsAbs(command[4]) {
 		return 0
 	}
 	name, named := strings.CutPrefix(command[1], "--reuid=")
+	if !named || command[3] != "--init-groups" && command[3] != "--clear-groups" {
+		return 0
+	}
 	u, err := user.Lookup(name)
-	if !named || err != nil || !namesGroup(command[2], u.Gid) {
+	if err != nil {
+		u, err = user.LookupId(name)
+	}
+	if err != nil || !namesGroupOf(u, command[2]) {
 		return 0
 	}
 	id, err := strconv.ParseUint(u.Uid, 10, 32)
@@ -38,11 +34,12 @@ func ownUser(command []string) uint32 {
 	return uint32(id)
 }
 
-// namesGroup reports whether an option of setpriv selects the group with this ID, by its name or its number.
-func namesGroup(option, id string) bool {
+// namesGroupOf reports whether an option of setpriv selects one of the groups of a user, by its name or its number.
+func namesGroupOf(u *user.User, option string) bool {
 	name, named := strings.CutPrefix(option, "--regid=")
 	if g, err := user.LookupGroup(name); err == nil {
 		name = g.Gid
 	}
-	return named && name == id
+	further, _ := u.GroupIds() // after an error, only the main group counts
+	return named && (name == u.Gid || slices.Contains(further, name))
 }

@@ -26,6 +26,7 @@ func TestOwnUser(t *testing.T) {
 		"own":       {Mode: 0o755, Sys: &syscall.Stat_t{Uid: uint32(id)}},
 		"home":      {Mode: fs.ModeDir | 0o755, Sys: &syscall.Stat_t{Uid: uint32(id)}},
 		"home/open": {Mode: 0o777},
+		"binary":    {Mode: 0o755, Sys: &syscall.Stat_t{Uid: 999}},
 		"foreign":   {Mode: 0o755, Sys: &syscall.Stat_t{Uid: uint32(id) - 1}},
 	}
 	rules := Rules{
@@ -36,13 +37,16 @@ func TestOwnUser(t *testing.T) {
 			return files.Stat(name[1:])
 		},
 		ReadHead: func(name string) ([]byte, error) {
-			if name == "/setpriv" || name == "/env" {
+			if name == "/setpriv" || name == "/env" || name == "/binary" {
 				return []byte{0}, nil
 			}
 			return []byte("#!/bin/sh\n"), nil
 		},
 	}
 	for command, allowed := range map[string]bool{
+		"/setpriv --reuid=UID --regid=GID --clear-groups /own":                       true,
+		"/setpriv --reuid=UID --regid=0 --clear-groups /own":                         false,
+		"/setpriv --reuid=999 --regid=999 --clear-groups /binary":                    true,
 		"/setpriv --reuid=nobody --regid=GID --init-groups /own":                     true,
 		"/setpriv --reuid=nobody --regid=GID --init-groups /foreign":                 false,
 		"/setpriv --reuid=nobody --regid=GROUP --init-groups /own":                   true,
@@ -53,7 +57,7 @@ func TestOwnUser(t *testing.T) {
 		"/setpriv --reuid=no-such-user --regid=GID --init-groups /own":               false,
 		"/env --reuid=nobody --regid=GID --init-groups /own":                         false,
 	} {
-		if err := rules.CheckCommand(strings.Fields(strings.NewReplacer("GID", u.Gid, "GROUP", group.Name).Replace(command))); (err == nil) != allowed {
+		if err := rules.CheckCommand(strings.Fields(strings.NewReplacer("UID", u.Uid, "GID", u.Gid, "GROUP", group.Name).Replace(command))); (err == nil) != allowed {
 			t.Errorf("%s: got %v", command, err)
 		}
 	}

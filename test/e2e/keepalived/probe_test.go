@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"murakumo/internal/testkit/needs"
 	"murakumo/test/e2e/container"
@@ -106,14 +105,31 @@ func (h probeHost) record(unit string, meanwhile func()) map[string]string {
 	if unit == murakumo.name { // on a busy machine, the stop of keepalived kills its script before that has recorded anything
 		h.await("stop: runs")
 	}
-	pause(2 * time.Second) // each service prints meanwhile
 	for _, role := range []string{"check", "general-BACKUP", "master"} {
-		facts[role+": survives a stop"] = h.sh(`if grep -qs '^State:.[^Z]' /proc/$(cat /run/probe/.pid.` + role + `)/status; then echo yes; else echo no; fi`)
-		if unit == murakumo.name && facts[role+": survives a stop"] != "yes\n" {
+		facts[role+": survives a stop"] = h.survival(role)
+		if unit == murakumo.name && facts[role+": survives a stop"] != "yes" {
 			h.t.Errorf("the service of %s has not survived its own output", role)
 		}
 	}
 	return facts
+}
+
+// survival returns "yes" when the service of a role has printed again, and "no" when it is gone.
+func (h probeHost) survival(role string) (answer string) {
+	h.t.Helper()
+	h.sh("touch /run/probe/.stopped")
+	err := needs.Poll(func() error {
+		answer = strings.TrimSpace(h.sh(`cd /run/probe; pid=$(cat .pid.` + role + `)
+			if test -e .printed.` + role + `; then echo yes; elif ! grep -qs '^State:.[^Z]' /proc/$pid/status; then echo no; fi`))
+		if answer == "" {
+			return fmt.Errorf("the service of %s neither prints nor ends", role)
+		}
+		return nil
+	})
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return answer
 }
 
 // await returns all facts as soon as some are among them.

@@ -15,7 +15,7 @@ var (
 	differencesOfAll = []string{
 		"they get MURAKUMO_* and no variables of keepalived's unit: name those that they need in hook-environment",
 		"they have the limit of open files of murakumo.service, a pipe for their output, and a $0 whose links are not resolved",
-		"they keep running when the daemon stops, with all that they have started: end services in on-shutdown",
+		"notify scripts, and all that any script has started, keep running when the daemon stops: end services in on-shutdown",
 	}
 	differencesOfChecks = []string{
 		"a check runs once for each instance, only when all checks of that have ended, and fails at its timeout, whatever status follows",

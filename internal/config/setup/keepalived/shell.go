@@ -2,19 +2,24 @@ package keepalived
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"murakumo/internal/lib/program"
 )
 
-// This file keeps a shell from hiding a script from the check of who can change it. That check sees the words of a command, and
-// not the text after -c.
+// This file keeps a shell from hiding a script from the check of who can change it. When the configuration is read, that check sees
+// the words of a command, and not the text after -c.
 
 // examineSafety blocks a command if the daemon would refuse it, or one in its text for a shell, as a command of its own.
 func (t *translator) examineSafety(s *Statement, c command) {
 	all := [][]string{c.argv}
 	if len(c.argv) > 2 && c.argv[1] == "-c" && strings.HasSuffix(c.argv[0], "sh") {
-		all = append(all, commandsIn(c.argv[2])...)
+		for _, argv := range program.CommandsIn(c.argv[2], nil) {
+			if strings.HasPrefix(argv[0], "/") && !strings.ContainsAny(argv[0], "$*?") {
+				all = append(all, argv)
+			}
+		}
 	}
 	for _, argv := range all {
 		c.argv, c.umask = argv, ""
@@ -23,28 +28,6 @@ func (t *translator) examineSafety(s *Statement, c command) {
 			return
 		}
 	}
-}
-
-var (
-	// shellCommand matches the text between two separators of commands.
-	shellCommand = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|[^;&|()'"\n` + "`" + `])+`)
-	// beforeProgram matches what can stand before the program of a command.
-	beforeProgram = regexp.MustCompile(`^\s*(?:(?:if|then|elif|else|while|until|do|exec|!|\{|\w+=\S*)\s+)*`)
-)
-
-// commandsIn returns the commands in a text for a shell whose program has a full path.
-func commandsIn(text string) (all [][]string) {
-	for _, part := range shellCommand.FindAllString(text, -1) {
-		part = beforeProgram.ReplaceAllString(part, "")
-		argv := split(part)
-		if i := strings.IndexAny(part, "<>"); i >= 0 && split(part[:i]) != nil {
-			argv = split(part[:i])
-		}
-		if len(argv) > 0 && strings.HasPrefix(argv[0], "/") && !strings.ContainsAny(argv[0], "$*?") {
-			all = append(all, argv)
-		}
-	}
-	return all
 }
 
 // inOneShell returns a command that runs others at the same time. Their files stay words of it, and reach the shell as parameters.
