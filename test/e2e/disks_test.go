@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -25,18 +26,21 @@ func TestDisksOfSoundHost(t *testing.T) {
 		units: map[string]string{
 			"srv.mount":       srvMount,
 			"data.mount":      "[Mount]\nWhat=/dev/local\nWhere=/data\n[Install]\nWantedBy=local-fs.target",
+			"store.mount":     "[Mount]\nWhat=/dev/store\nWhere=/store",
+			"store.service":   "[Unit]\nRequiresMountsFor=/store\n[Service]\nExecStart=sleep infinity\n[Install]\nWantedBy=multi-user.target",
 			"mnt-again.mount": "[Mount]\nWhat=/dev/local\nWhere=/mnt/again",
 			"mnt-bound.mount": "[Mount]\nWhat=/data\nWhere=/mnt/bound\nOptions=bind",
-			nginxDropIn:       failingStopPost + "PrivateTmp=yes\n[Unit]\nRequiresMountsFor=/srv /data",
+			nginxDropIn:       failingStopPost + "PrivateTmp=yes\n[Unit]\nRequiresMountsFor=/srv /data /store",
 		},
 		prepare: func(t *testing.T, h *diskHost) {
 			h.AddDisk(t, "local")
-			h.shell(t, "systemctl enable --now data.mount; touch /run/fail-stop")
+			h.AddDisk(t, "store")
+			h.shell(t, "systemctl enable --now data.mount store.service; touch /run/fail-stop")
 		},
 	})
 	l.active.shell(t, "systemd-run -p Type=exec -p PrivateTmp=yes sleep infinity")
 	l.movesCleanly(t)
-	l.standby.shell(t, "mountpoint /data")
+	l.standby.shell(t, "mountpoint /data && systemctl is-active store")
 }
 
 // TestDisks has the ways in which a file system outlives its unit.
@@ -58,6 +62,14 @@ func TestDisks(t *testing.T) {
 		l.active.shell(t, "systemctl restart murakumo; "+ownNamespace)
 		l.settle(t)
 		l.movesByReset(t, "it is in use by another mount namespace")
+	})
+	exported := maps.Clone(pulledIn)
+	exported["export.mount"] = "[Mount]\nWhat=/srv/lost+found\nWhere=/export\nOptions=bind\n[Install]\nWantedBy=multi-user.target"
+	story("a bind mount of the boot", "units: nginx, fence: watchdog", exported, func(t *testing.T, l *diskLab) {
+		l.active.shell(t, "systemctl enable --now export.mount; systemd-run -p Type=exec sh -c 'cd /export; exec sleep infinity'")
+		l.active.shell(t, "systemctl restart murakumo")
+		l.settle(t)
+		l.movesByReset(t, "it is in use at /export")
 	})
 	byServer := map[string]string{nginxDropIn: "[Service]\nExecStartPre=mount /dev/shared /srv\nExecStopPost=umount /srv"}
 	story("a server mounts", "units: nginx, fence: watchdog", byServer, func(t *testing.T, l *diskLab) {

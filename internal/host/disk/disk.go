@@ -9,8 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
+	"unicode"
 
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/sys/unix"
@@ -64,16 +64,25 @@ func openExclusively(path string) error {
 	return nil
 }
 
-// Mounted returns the paths of the devices that this process sees mounted.
-func (*Devices) Mounted() (paths []string, err error) {
+// Mounted returns the devices that this process sees mounted, each with its first place in the notation of fstab(5).
+func (*Devices) Mounted() (map[string]string, error) {
 	table, err := os.ReadFile("/proc/self/mounts")
+	places := map[string]string{}
 	for line := range strings.Lines(string(table)) {
-		source, _, _ := strings.Cut(line, " ")
-		if path := PathOf(source); path != "" && !slices.Contains(paths, path) {
-			paths = append(paths, path)
+		source, rest, _ := strings.Cut(line, " ")
+		place, _, _ := strings.Cut(rest, " ")
+		if path := PathOf(source); path != "" && places[path] == "" {
+			places[path] = strings.Map(printable, place)
 		}
 	}
-	return paths, err
+	return places, err
+}
+
+func printable(c rune) rune {
+	if unicode.IsPrint(c) {
+		return c
+	}
+	return '?'
 }
 
 // tags has the directories in which udev links each device, by the tags of fstab(5).

@@ -27,7 +27,7 @@ type Units struct {
 	Feeding Feeding `json:"feeding,omitzero"`
 	// Passed identifies the check that has passed, and the run of the units that it has tested.
 	Passed string `json:"passed,omitempty"`
-	// Disks has an entry for each unit that has run.
+	// Disks has those of each unit.
 	Disks map[string]Disks `json:"disks,omitempty"`
 	// Listed has the devices that the file names for all of them.
 	Listed []string `json:"devices,omitempty"`
@@ -35,6 +35,10 @@ type Units struct {
 
 // Disks has the paths of the block devices of a unit.
 type Disks struct {
+	// HasRun reports that its disks are noted, HasStarted that its latest start has succeeded, and HasFailed that Appeared count.
+	HasRun     bool `json:"run,omitempty"`
+	HasStarted bool `json:"started,omitempty"`
+	HasFailed  bool `json:"failed,omitempty"`
 	// Devices have to be free after its stop.
 	Devices []string `json:"devices,omitempty"`
 	// Appeared were mounted during its start, perhaps by something else.

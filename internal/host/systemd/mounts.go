@@ -1,10 +1,14 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/coreos/go-systemd/v22/unit"
 
 	"murakumo/internal/lib/unitname"
 )
@@ -13,58 +17,74 @@ import (
 
 // Mount is a mount unit. systemd has one for each mount, also for one that was made by hand.
 type Mount struct {
+	// Source is the one in the unit's file. The kernel would show the device behind a bind mount.
 	Unit, Source, Where string
+	IsMounted           bool
 	// OnEachHost reports that a standby has it, too: the boot mounts it, or an automount.
 	OnEachHost bool
+	// AtBootFor has the enabled units that pull it in, unless a gate keeps them from that. Only MountsOf sets it.
+	AtBootFor []string
 }
 
-const mountProperties = "ActiveState,SubState,Job,What,Where,UnitFileState,WantedBy,RequiredBy,TriggeredBy"
+const mountProperties = "ActiveState,SubState,Job,What,Where,UnitFileState,WantedBy,RequiredBy,TriggeredBy,FragmentPath,DropInPaths"
 
 func (p Properties) mount() Mount {
-	return Mount{Unit: p["Id"], Source: p["What"], Where: p["Where"], OnEachHost: p["Where"] == "/" || p.isEnabled() || p["TriggeredBy"] != ""}
+	atBoot := slices.ContainsFunc(p.units("WantedBy", "RequiredBy"), func(unit string) bool { return slices.Contains(BootTargets, unit) })
+	return Mount{
+		Unit: p["Id"], Source: cmp.Or(p.sourceInFiles(), p["What"]), Where: p["Where"], IsMounted: !p.isDown(),
+		OnEachHost: p["Where"] == "/" || atBoot || p["TriggeredBy"] != "",
+	}
 }
 
-// isIdle reports whether a unit is down, and nothing has asked for its start.
-func (p Properties) isIdle() bool { return p.isDown() && p["Job"] == "" }
-
-// SourceOf returns what a mount unit would mount. It returns "" for other units, and while it is
-// mounted: then systemd shows the device behind a bind mount, which can be that of the root.
-func (Client) SourceOf(ctx context.Context, name string) (string, error) {
-	if unit, ok := unitname.Full(name); !ok || path.Ext(unit) != ".mount" || !Runs() {
-		return "", nil
+// sourceInFiles returns the What= of a unit that is mounted, or "". That of others is in their properties.
+func (p Properties) sourceInFiles() (source string) {
+	if p.isDown() {
+		return ""
 	}
-	p, err := ReadOne(ctx, mountProperties, name)
-	if err != nil || !p.isDown() {
-		return "", err
+	for _, file := range p.units("FragmentPath", "DropInPaths") {
+		text, _ := os.ReadFile(file) // it may have been removed since the last reload
+		options, _ := unit.DeserializeOptions(strings.NewReader(string(text)))
+		for _, o := range options {
+			if o.Section == "Mount" && o.Name == "What" {
+				source = strings.ReplaceAll(o.Value, "%%", "%")
+			}
+		}
 	}
-	return p["What"], nil
+	return source
 }
 
-// PulledIn returns the other mounts that a start of a unit would mount, each after those above it.
-// One with a gate counts also while it is mounted.
-func (Client) PulledIn(ctx context.Context, name string) (mounts []Mount, _ error) {
-	first, ok := unitname.Full(name)
-	if !ok || !Runs() {
-		return nil, nil
+// MountsOf returns the mounts that some units are or pull in, mounted or not, each after those above it.
+// It does not follow the units in except, which has full names.
+func (Client) MountsOf(ctx context.Context, names, except []string) (mounts []Mount, _ error) {
+	var next []string
+	for _, name := range names {
+		if full, ok := unitname.Full(name); ok && Runs() {
+			next = append(next, full)
+		}
 	}
-	seen := map[string]bool{first: true}
-	for next := []string{first}; len(next) > 0; {
-		all, err := Read(ctx, mountProperties+",Requires,BindsTo,Wants,DropInPaths", next...)
+	seen := slices.Concat(next, except)
+	for isFirst := true; len(next) > 0; isFirst = false {
+		all, err := Read(ctx, mountProperties+",Requires,BindsTo,Wants", next...)
 		if err != nil {
 			return nil, err
 		}
-		isFirst := next[0] == first
 		next = nil
 		for _, p := range all {
-			if !isFirst && !p.isIdle() && !(p.is(".mount") && p.hasGate()) {
+			switch {
+			case p.is(".mount"):
+				m := p.mount()
+				if !isFirst && !m.OnEachHost && !p.hasGate() {
+					if m.AtBootFor, err = enabledUsers(ctx, p); err != nil {
+						return nil, err
+					}
+				}
+				mounts = append(mounts, m)
+			case !isFirst && !p.isDown() && p.isEnabled(): // each host runs it
 				continue
 			}
-			if !isFirst && p.is(".mount") {
-				mounts = append(mounts, p.mount())
-			}
 			for _, unit := range p.units("Requires", "BindsTo", "Wants") {
-				if !seen[unit] && mayPullIn(unit) {
-					seen[unit], next = true, append(next, unit)
+				if !slices.Contains(seen, unit) && mayPullIn(unit) {
+					seen, next = append(seen, unit), append(next, unit)
 				}
 			}
 		}
@@ -73,12 +93,27 @@ func (Client) PulledIn(ctx context.Context, name string) (mounts []Mount, _ erro
 	return mounts, nil
 }
 
+// enabledUsers returns the enabled units that pull in a mount. Other mounts do not count: a line of fstab easily lacks noauto.
+func enabledUsers(ctx context.Context, mount Properties) (enabled []string, _ error) {
+	users := slices.DeleteFunc(mount.units("WantedBy", "RequiredBy"), func(unit string) bool { return path.Ext(unit) == ".mount" })
+	if len(users) == 0 {
+		return nil, nil
+	}
+	all, err := Read(ctx, "UnitFileState,WantedBy,RequiredBy", users...)
+	for _, p := range all {
+		if p.isEnabled() {
+			enabled = append(enabled, p["Id"])
+		}
+	}
+	return enabled, err
+}
+
 // mayPullIn reports whether a unit can lead to a mount of a service. Most units need no other ones, which saves a process.
 func mayPullIn(unit string) bool {
 	return unit != "-.mount" && path.Ext(unit) != ".slice" && path.Ext(unit) != ".device" && !slices.Contains(BootTargets, unit)
 }
 
-// Mounted returns the mounts of this host. Their sources are those that the kernel shows.
+// Mounted returns the mounts of this host.
 func (Client) Mounted(ctx context.Context) (mounts []Mount, _ error) {
 	if !Runs() {
 		return nil, nil
@@ -86,7 +121,6 @@ func (Client) Mounted(ctx context.Context) (mounts []Mount, _ error) {
 	all, err := Read(ctx, mountProperties, "*.mount")
 	for _, p := range all {
 		if !p.isDown() {
-			p["Where"] = printable(p["Where"])
 			mounts = append(mounts, p.mount())
 		}
 	}

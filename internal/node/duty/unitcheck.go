@@ -162,7 +162,7 @@ func (u *units) afterHung(t failover.Transition, work func(context.Context) erro
 // stopHung stops units, the last one first, and ends their run.
 func (u *units) stopHung(ctx context.Context, names []string) error {
 	for _, name := range slices.Backward(names) {
-		if err := u.disks().noteIfRunning(ctx, name); err != nil { // its release needs that for the proof
+		if err := u.disks().adoptUnseen(ctx, name); err != nil { // its release needs that for the proof
 			return unitError{name, err}
 		}
 		err := u.change(ctx, problem.UnitStopping, u.Systemd.StopHung, name)

@@ -1,9 +1,11 @@
 package duty
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,13 +18,13 @@ import (
 // This file proves that the devices of units are free: right before a unit starts, and right after it has stopped.
 //
 // A missing proof after a stop can reset this host. So a device counts only for a unit that has run here, and
-// never if each host has it mounted. One that is busy before the start only keeps the unit from starting.
+// that is noted before the stop, which excuses none. One that is busy before the start only keeps the unit from starting.
 
 // Disks are the block devices of this machine; see disk.Devices.
 type Disks interface {
 	Number(path string) uint64
 	ProveFree(ctx context.Context, path string) error
-	Mounted() ([]string, error)
+	Mounted() (map[string]string, error)
 }
 
 const (
@@ -37,7 +39,7 @@ const (
 type unitDisks struct {
 	*shared
 	alias string
-	// listed has the devices of the key. They belong to no single unit, so the first one stands for all.
+	// listed has the devices of the key. Each counts for the unit whose start has taken it, and for the first one.
 	listed []string
 }
 
@@ -48,220 +50,236 @@ func (d unitDisks) names() []string { return d.Started.Of(d.alias).Names }
 
 // start starts a unit if the devices are free that it is about to mount.
 func (d unitDisks) start(ctx context.Context, name string) error {
-	if err := d.prepare(ctx, name); err != nil {
+	d.noteAppeared(ctx, name) // of a start whose end was not awaited
+	free, err := d.prepare(ctx, name)
+	if err != nil {
 		return err
 	}
 	before, err := d.Disks.Mounted()
 	if err != nil {
 		return err
 	}
-	d.noteAppeared(name) // of a start whose end was not awaited
-	d.Started.EditDisks(d.alias, name, func(u *started.Disks) { u.Starting, u.Before = true, before })
+	d.Started.EditDisks(d.alias, name, func(u *started.Disks) {
+		u.Starting, u.HasStarted = true, false
+		u.Before = slices.Sorted(maps.Keys(before))
+	})
 	err = d.Systemd.Start(ctx, name)
-	if ctx.Err() == nil { // otherwise the start goes on in systemd
-		d.noteAppeared(name)
+	if ctx.Err() != nil { // the start goes on in systemd
+		return err
 	}
+	// A program can take a listed device without a mount that shows here.
+	taken := slices.DeleteFunc(free, func(device string) bool { return d.probe(ctx, device) == nil })
+	d.Started.EditDisks(d.alias, name, func(u *started.Disks) { u.Appeared, u.HasStarted = slices.Concat(u.Appeared, taken), err == nil })
+	d.noteAppeared(ctx, name)
 	return err
 }
 
-// prepare proves the devices of a unit free, and then notes them. The mounts that it pulls in become started units.
-func (d unitDisks) prepare(ctx context.Context, name string) error {
-	mounts, err := d.mountsOf(ctx, name)
-	if err != nil {
-		return err
-	}
-	var devices []string
-	if len(d.Started.Of(d.alias).Disks) == 0 && d.isFirst(name) {
-		devices = slices.Clone(d.listed)
-	}
-	for _, m := range mounts {
-		devices = append(devices, disk.PathOf(m.Source))
-	}
-	for _, device := range devices {
-		if d.userOf(device, d.names()) != "" { // this host has not released it since its last proof
-			continue
-		}
-		if err := d.prove(ctx, name, device); err != nil {
-			return fmt.Errorf("it was not started, because %w", err)
-		}
-	}
-	d.Started.SetListed(d.alias, d.listed)
-	for _, m := range mounts {
-		d.Started.Add(d.alias, append(d.earlier(name), m.Unit, name))
-		d.noteDevices(m.Unit, disk.PathOf(m.Source))
-	}
-	return nil
-}
-
-// mountsOf returns the mounts of devices that the start of a unit makes for this alias, with the unit itself.
-func (d unitDisks) mountsOf(ctx context.Context, name string) ([]systemd.Mount, error) {
-	mounts, err := d.Systemd.PulledIn(ctx, name)
+// prepare proves the devices of a unit free, and then notes them. It returns the listed ones that exist and are free.
+func (d unitDisks) prepare(ctx context.Context, name string) (free []string, _ error) {
+	own, err := d.find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	source, err := d.Systemd.SourceOf(ctx, name)
-	return slices.DeleteFunc(append(mounts, systemd.Mount{Unit: name, Source: source}), func(m systemd.Mount) bool {
-		return m.OnEachHost || disk.PathOf(m.Source) == "" || m.Unit != name && d.isOfOtherAlias(m.Unit)
-	}), err
-}
-
-func (d unitDisks) isOfOtherAlias(unit string) bool {
-	for _, duty := range d.Config().Duties {
-		if duty.Name != d.alias && slices.Contains(duty.Units, unit) {
-			return true
+	var devices []string
+	for _, m := range own.mounts {
+		switch {
+		case d.userOf(m.device, d.names()) != "": // this host has not released it since its last proof
+		case m.IsMounted: // by hand, so its cache may be stale
+			if err := d.stop(ctx, d.noteMount(m)); err != nil {
+				return nil, fmt.Errorf("it was not started, because %s was mounted before: %w", m.Unit, err)
+			}
+		default:
+			devices = append(devices, m.device)
 		}
 	}
-	return false
+	for _, device := range own.listed {
+		isInUse := d.hasRun(name) || d.userOf(device, d.names()) != "" || !d.isFirst(name) && d.placeOf(device) != ""
+		if !isInUse && d.Disks.Number(device) != 0 {
+			free = append(free, device)
+		}
+	}
+	if err := d.prove(ctx, slices.Concat(devices, free)); err != nil {
+		return nil, fmt.Errorf("it was not started, because %w", err)
+	}
+	d.noteRun(name, own.listed)
+	for _, m := range own.mounts {
+		d.noteMount(m)
+	}
+	return free, nil
+}
+
+// adopt notes what is mounted for units that run, also without a start by this release, as after a reload or an upgrade.
+func (d unitDisks) adopt(own belongings, running ...string) {
+	for _, name := range running {
+		d.noteRun(name, own.listed)
+	}
+	for _, m := range own.mounts {
+		if m.IsMounted && (!m.isPulledIn() || slices.Contains(running, m.by)) {
+			d.noteMount(m)
+		}
+	}
+}
+
+func (d unitDisks) noteRun(name string, listed []string) {
+	d.Started.SetListed(d.alias, listed)
+	d.Started.EditDisks(d.alias, name, func(u *started.Disks) { u.HasRun = true })
+}
+
+// noteMount makes a mount a started unit, whose stop has to free its device. It returns its name there.
+func (d unitDisks) noteMount(m ownMount) string {
+	name := m.by
+	if m.isPulledIn() {
+		name = m.Unit
+		d.Started.Add(d.alias, append(d.earlier(m.by), name, m.by))
+		d.Started.EditDisks(d.alias, name, func(u *started.Disks) { u.HasRun = true })
+	}
+	d.noteDevice(name, m.device)
+	return name
+}
+
+func (d unitDisks) noteDevice(name, device string) {
+	d.Started.EditDisks(d.alias, name, func(u *started.Disks) {
+		u.Devices = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(u.Devices), device))))
+	})
 }
 
 // noteAppeared ends a start, and notes the devices that were mounted during it.
-func (d unitDisks) noteAppeared(name string) {
+func (d unitDisks) noteAppeared(ctx context.Context, name string) {
 	all := d.Started.Of(d.alias)
 	if !all.Disks[name].Starting {
 		return
 	}
-	now, err := d.Disks.Mounted()
+	mounted, err := d.Disks.Mounted()
+	now := slices.DeleteFunc(slices.Sorted(maps.Keys(mounted)), func(device string) bool {
+		return slices.Contains(all.Disks[name].Before, device) || d.userOf(device, all.Names) != ""
+	})
+	var local []string
+	if err == nil && len(now) > 0 {
+		local, err = d.ofEachHost(ctx, fullNames(all.Names))
+	}
 	if err != nil {
 		return // the stop comes here again
 	}
-	now = slices.DeleteFunc(now, func(device string) bool {
-		return slices.Contains(all.Disks[name].Before, device) || d.userOf(device, all.Names) != ""
-	})
+	now = d.without(now, local)
 	d.Started.EditDisks(d.alias, name, func(u *started.Disks) {
 		u.Starting, u.Before = false, nil
 		u.Appeared = slices.Concat(u.Appeared, now)
 	})
 }
 
-// noteDevices notes that a unit has run here, and that its stop has to free some devices.
-func (d unitDisks) noteDevices(name string, devices ...string) {
-	d.Started.EditDisks(d.alias, name, func(u *started.Disks) {
-		u.Devices = slices.Compact(slices.Sorted(slices.Values(slices.Concat(u.Devices, devices))))
-	})
-}
-
 // stop stops a unit, and returns nil only if its devices are free, too.
 func (d unitDisks) stop(ctx context.Context, name string) error {
-	if err := d.noteIfRunning(ctx, name); err != nil {
+	known := d.names()
+	if err := d.adoptUnseen(ctx, name); err != nil {
 		return err
 	}
+	d.Started.SetListed(d.alias, d.among(d.Started.Of(d.alias).Listed, d.listed)) // a reload may have removed one
 	err := d.Systemd.Stop(ctx, name)
+	d.noteAppeared(ctx, name)
 	if failed, ok := errors.AsType[systemd.StopCommandError](err); ok {
 		err = d.stopByProof(ctx, name, failed.Unit, err)
 	}
 	if err != nil {
 		return err
 	}
-	if err := d.completeDevices(ctx, name); err != nil {
-		return err
-	}
-	all := d.Started.Of(d.alias)
-	if d.isFirst(name) {
-		return d.prove(ctx, name, slices.Concat(all.Disks[name].Devices, all.Listed)...)
-	}
-	return d.prove(ctx, name, all.Disks[name].Devices...)
-}
-
-// noteIfRunning notes a unit that runs for the alias without a start by this release, as after a reload or an upgrade.
-func (d unitDisks) noteIfRunning(ctx context.Context, name string) error {
-	if _, hasRun := d.Started.Of(d.alias).Disks[name]; !hasRun && d.Started.Has(d.alias) {
+	if len(d.appeared(name)) > 0 {
 		seen, err := d.Systemd.Show(ctx, name)
 		if err != nil {
 			return err
 		}
-		if seen[0].State != systemd.Stopped {
-			d.noteDevices(name)
+		if seen[0].HasFailed {
+			d.noteFailure(name)
 		}
 	}
-	if len(d.Started.Of(d.alias).Disks) > 0 {
-		d.Started.SetListed(d.alias, d.listed) // a reload may have changed them
+	if err := d.proveStop(ctx, name); err != nil {
+		return err
 	}
-	return nil
+	for _, mount := range slices.Backward(d.names()) {
+		if !slices.Contains(known, mount) { // the caller does not know it
+			err = cmp.Or(err, d.stop(ctx, mount))
+		}
+	}
+	return err
 }
 
-// stopByProof accepts a stop whose commands have failed, if the unit has devices and they are free.
-// Without a device, nothing shows that the commands have undone the start.
+// adoptUnseen is for a stop that comes before the first look of the watcher.
+func (d unitDisks) adoptUnseen(ctx context.Context, name string) error {
+	if d.hasRun(name) || !d.Started.Has(d.alias) {
+		return nil
+	}
+	seen, err := d.Systemd.Show(ctx, name)
+	if err != nil || seen[0].State == systemd.Stopped {
+		return err
+	}
+	own, err := d.find(ctx, d.names()...)
+	if err == nil {
+		d.adopt(own, name)
+	}
+	return err
+}
+
+// stopByProof accepts a stop whose commands have failed, if the start has mounted a device of the alias, and that is free.
+// Without one, nothing shows that the commands have undone the start.
 func (d unitDisks) stopByProof(ctx context.Context, name, failedUnit string, failure error) error {
-	d.noteAppeared(name)
+	d.noteFailure(name) // so systemctl reset-failed does not replace the proof
 	all := d.Started.Of(d.alias)
-	devices := slices.Concat(all.Disks[name].Appeared, all.Listed)
-	if len(devices) == 0 {
+	known := slices.Clone(all.Listed)
+	for _, unit := range all.Disks {
+		known = append(known, unit.Devices...)
+	}
+	if len(d.among(all.Disks[name].Appeared, known)) == 0 {
 		return failure
 	}
-	d.noteDevices(name, all.Disks[name].Appeared...) // so systemctl reset-failed does not replace the proof
-	for _, device := range devices {
-		if err := d.awaitFree(ctx, device); err != nil {
-			return fmt.Errorf("%w, and %s is not proved to be free: %w", failure, device, err)
-		}
+	if err := d.proveStop(ctx, name); err != nil {
+		return fmt.Errorf("%w, and %w", failure, err)
 	}
 	d.Log.Warn("the stop of a unit has failed, but its devices are free", "alias", d.alias, "unit", name, "error", failure)
 	d.Systemd.ResetFailed(ctx, failedUnit)
 	return d.Systemd.Stop(ctx, name)
 }
 
-// completeDevices notes the devices that show only when a unit has stopped.
-func (d unitDisks) completeDevices(ctx context.Context, name string) error {
-	d.noteAppeared(name)
-	unit, hasRun := d.Started.Of(d.alias).Disks[name]
-	if hasRun && len(unit.Devices) == 0 { // it may have been mounted already
-		source, err := d.Systemd.SourceOf(ctx, name)
-		if err != nil {
-			return err
-		}
-		if device := disk.PathOf(source); device != "" {
-			d.noteDevices(name, device)
-		}
-	}
-	if len(unit.Appeared) == 0 {
-		return nil
-	}
-	// Something else may have mounted these. So they count only if the unit has failed, as after half a start.
-	seen, err := d.Systemd.Show(ctx, name)
-	if err == nil && seen[0].HasFailed {
-		d.noteDevices(name, unit.Appeared...)
-	}
-	return err
+func (d unitDisks) noteFailure(name string) {
+	d.Started.EditDisks(d.alias, name, func(u *started.Disks) { u.HasFailed = true })
 }
 
-// prove returns nil if each device is free, or is not for this unit to free.
-func (d unitDisks) prove(ctx context.Context, name string, devices ...string) error {
+// proveStop returns nil if the devices are free that a stopped unit has to free.
+func (d unitDisks) proveStop(ctx context.Context, name string) error {
+	all := d.Started.Of(d.alias)
+	unit := all.Disks[name]
+	devices := slices.Concat(unit.Devices, d.among(all.Listed, unit.Appeared))
+	if d.isFirst(name) {
+		devices = append(devices, all.Listed...)
+	}
+	if unit.HasFailed { // something else may have mounted these, so they count only now, as after half a start
+		devices = append(devices, d.appeared(name)...)
+	}
+	var own []string
 	for _, device := range devices {
-		if err := d.proveOne(ctx, name, device); err != nil {
+		if user := d.userOf(device, d.earlier(name)); user != "" { // that unit stops later, and has to free it
+			d.noteDevice(user, device)
+		} else if !d.isAmong(device, own) {
+			own = append(own, device)
+		}
+	}
+	return d.prove(ctx, own)
+}
+
+// prove returns nil if each device is free.
+func (d unitDisks) prove(ctx context.Context, devices []string) error {
+	for _, device := range devices {
+		err := d.awaitFree(ctx, device)
+		if errors.Is(err, disk.ErrBusy) {
+			where := "by another mount namespace, after a lazy unmount, or by a program"
+			if place := d.placeOf(device); place != "" {
+				where = "at " + place
+			}
+			err = fmt.Errorf("%w %s", err, where)
+		}
+		if err != nil {
 			return fmt.Errorf("%s is not proved to be free: %w", device, err)
 		}
 	}
 	return nil
-}
-
-func (d unitDisks) proveOne(ctx context.Context, name, device string) error {
-	if err := d.probe(ctx, device); !errors.Is(err, disk.ErrBusy) {
-		return err
-	}
-	mounts, err := d.Systemd.Mounted(ctx)
-	if err != nil {
-		return err
-	}
-	earlier := d.earlier(name)
-	user, where := d.userOf(device, earlier), "by another mount namespace, after a lazy unmount, or by a program"
-	for _, m := range mounts {
-		switch {
-		case !d.isSame(m.Source, device):
-		case slices.Contains(earlier, m.Unit):
-			user = m.Unit
-		case m.OnEachHost && !slices.Contains(d.names(), m.Unit):
-			return nil
-		default:
-			where = "at " + m.Where
-		}
-	}
-	if user != "" { // that unit stops later, and has to free it
-		d.noteDevices(user, device)
-		return nil
-	}
-	if err = d.awaitFree(ctx, device); errors.Is(err, disk.ErrBusy) {
-		return fmt.Errorf("%w %s", err, where)
-	}
-	return err
 }
 
 // awaitFree returns nil as soon as a device is free.
@@ -293,24 +311,17 @@ func (d unitDisks) earlier(name string) []string {
 
 func (d unitDisks) isFirst(name string) bool { return slices.Index(d.names(), name) == 0 }
 
+func (d unitDisks) hasRun(name string) bool { return d.Started.Of(d.alias).Disks[name].HasRun }
+
 // userOf returns the first of some units that has mounted a device, or "".
 func (d unitDisks) userOf(device string, names []string) string {
 	all := d.Started.Of(d.alias).Disks
 	for _, name := range names {
-		if slices.ContainsFunc(slices.Concat(all[name].Devices, all[name].Appeared), func(other string) bool { return d.isSame(device, other) }) {
+		if d.isAmong(device, slices.Concat(all[name].Devices, all[name].Appeared)) {
 			return name
 		}
 	}
 	return ""
-}
-
-// isSame reports whether two sources of mounts name one device.
-func (d unitDisks) isSame(a, b string) bool {
-	if a, b = disk.PathOf(a), disk.PathOf(b); a == "" || b == "" {
-		return false
-	}
-	number := d.Disks.Number(a)
-	return a == b || number != 0 && number == d.Disks.Number(b)
 }
 
 // keepsLease reports whether only the lease keeps other hosts from starting beside units that were started here.
@@ -325,6 +336,9 @@ func (x *Duty) diskProblems() (all []problem.Problem) {
 	}
 	x.units.mu.Lock()
 	runs := x.units.shouldRun && x.units.down == nil
+	if x.units.mountObstacle() != "" {
+		all = append(all, problem.DeviceOnStandby.With(x.units.foreignMount))
+	}
 	x.units.mu.Unlock()
 	for _, device := range x.cfg.Load().Devices {
 		if runs && x.Disks.Number(device) == 0 {
@@ -332,4 +346,62 @@ func (x *Duty) diskProblems() (all []problem.Problem) {
 		}
 	}
 	return all
+}
+
+// watchDisks follows a look at the units. An active host notes their disks, and a standby looks for mounts of them.
+func (u *units) watchDisks(ctx context.Context) {
+	mounted := u.mountOnStandby()
+	u.mu.Lock()
+	isNews := mounted != u.foreignMount
+	if isNews {
+		u.foundAt = time.Time{} // it may have become a disk of each host
+	}
+	u.mu.Unlock()
+	if isNews {
+		u.findPulledIn(ctx, u.cfg.Load().Units)
+		mounted = u.mountOnStandby()
+		defer u.driver.Wake()
+		defer u.Look.Set()
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.foreignMount = mounted
+	if !u.shouldRun || !u.isSeenAtRest() || !slices.Equal(u.pulledInBy, u.cfg.Load().Units) {
+		return
+	}
+	var running []string
+	for _, unit := range u.present() {
+		if unit.State == systemd.Running && slices.Contains(u.disks().names(), unit.Name) {
+			running = append(running, unit.Name)
+		}
+	}
+	u.disks().adopt(u.own, running...)
+}
+
+// mountOnStandby returns a mount of a device of the alias, if this host is a standby. It opens no device.
+func (u *units) mountOnStandby() (none problem.MountedDevice) {
+	u.mu.Lock()
+	own, isStandby := u.own, !u.mayRun && u.isSeenAtRest() && u.strayObstacle() == "" && !u.isOpenByHand()
+	u.mu.Unlock()
+	if !isStandby {
+		return none
+	}
+	devices := slices.Clone(own.listed)
+	for _, m := range own.mounts {
+		devices = append(devices, m.device)
+	}
+	for _, device := range devices {
+		if place := u.disks().placeOf(device); place != "" {
+			return problem.MountedDevice{Alias: u.name, Device: device, Place: place}
+		}
+	}
+	return none
+}
+
+// mountObstacle returns which mount keeps this host from taking over, or "". The caller holds mu.
+func (u *units) mountObstacle() string {
+	if u.foreignMount.Device == "" || u.mayRun || len(u.cfg.Load().Units) == 0 {
+		return ""
+	}
+	return u.foreignMount.Device + " is mounted at " + u.foreignMount.Place + " on this standby"
 }

@@ -10,7 +10,6 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/host/disk"
 	"murakumo/internal/host/gate"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/lib/shell"
@@ -119,10 +118,7 @@ func (k *gatekeeper) wanted(installed []gate.Entry) (all []gate.Entry, isLacking
 			all, isLacking = append(all, g.Entry), isLacking || g.isLacking
 		}
 	}
-	each := slices.Clone(all)
-	return slices.DeleteFunc(all, func(e gate.Entry) bool { // the closed gate of one service would keep the other one down
-		return e.PulledInBy != "" && slices.ContainsFunc(each, func(o gate.Entry) bool { return o.Unit == e.Unit && o.Service != e.Service })
-	}), isLacking
+	return all, isLacking
 }
 
 func (k *gatekeeper) has(e gate.Entry) bool {
@@ -154,39 +150,42 @@ const findPulledInEvery = time.Minute
 
 // gating is the state of this file. units.mu guards it.
 type gating struct {
-	// pulledIn has the disks that the units in pulledInBy need, as they were found at foundAt.
+	// own belongs to the units in pulledInBy, as it was found at foundAt by the file foundFor. pulledIn has its gates.
+	own        belongings
 	pulledIn   []gate.Entry
 	pulledInBy []string
 	foundAt    time.Time
-	ungated    *problem.AliasDetail // what is wrong with the gates
+	foundFor   *config.Config
+	// foreignMount is a mount of one of its devices on this standby; zero: there is no such mount.
+	foreignMount problem.MountedDevice
+	ungated      *problem.AliasDetail // what is wrong with the gates
 }
 
 // findPulledIn finds the disks that the file does not list. systemd would mount them before it looks at the gate of a listed unit.
 func (u *units) findPulledIn(ctx context.Context, names []string) {
+	file, disks := u.Config(), u.disks()
 	u.mu.Lock()
-	isRecent := slices.Equal(names, u.pulledInBy) && time.Since(u.foundAt) < findPulledInEvery
+	isRecent := file == u.foundFor && slices.Equal(names, u.pulledInBy) && time.Since(u.foundAt) < findPulledInEvery
 	u.mu.Unlock()
 	if isRecent {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, showPatience)
 	defer cancel()
+	own, err := disks.find(ctx, names...)
+	if err != nil {
+		return // the next look tries again
+	}
 	var found []gate.Entry
-	known := fullNames(names)
-	for _, name := range names {
-		mounts, err := u.Systemd.PulledIn(ctx, name)
-		if err != nil {
-			return // the next look tries again
-		}
-		for _, m := range mounts {
-			if !m.OnEachHost && disk.PathOf(m.Source) != "" && !slices.Contains(known, m.Unit) {
-				known, found = append(known, m.Unit), append(found, gate.Entry{Unit: m.Unit, Service: u.name, PulledInBy: fullName(name)})
-			}
+	for _, m := range own.mounts {
+		if !slices.Contains(fullNames(names), m.Unit) {
+			found = append(found, gate.Entry{Unit: m.Unit, Service: u.name, PulledInBy: fullName(m.by)})
 		}
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.pulledIn, u.pulledInBy, u.foundAt = found, names, time.Now()
+	u.own, u.foundFor = own, file
 }
 
 // gatedMounts returns the pulled-in mounts that have a gate of this alias. The caller holds mu.

@@ -26,8 +26,7 @@ type Systemd interface {
 	Start(ctx context.Context, name string) error
 	Stop(ctx context.Context, name string) error
 	ResetFailed(ctx context.Context, name string)
-	SourceOf(ctx context.Context, name string) (string, error)
-	PulledIn(ctx context.Context, name string) ([]systemd.Mount, error)
+	MountsOf(ctx context.Context, names, except []string) ([]systemd.Mount, error)
 	Mounted(ctx context.Context) ([]systemd.Mount, error)
 	OrderStop(ctx context.Context, name string) error
 	Awaited(ctx context.Context, name string) string

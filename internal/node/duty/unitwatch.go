@@ -63,6 +63,7 @@ func (u *units) watch(ctx context.Context) error {
 			u.findPulledIn(ctx, u.cfg.Load().Units)
 			u.keepGates()
 			u.stopStrays(ctx)
+			u.watchDisks(ctx)
 			u.orderStops(ctx, orders)
 		}
 		select {
@@ -347,7 +348,7 @@ func (u *units) obstacle() string {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return cmp.Or(u.missing(), u.strayObstacle())
+	return cmp.Or(u.missing(), u.strayObstacle(), u.mountObstacle())
 }
 
 func (u *units) isWorking() bool {

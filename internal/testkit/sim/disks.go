@@ -5,9 +5,11 @@ import (
 	"errors"
 	"hash/crc32"
 	"slices"
+	"strings"
 
 	"murakumo/internal/host/disk"
 	"murakumo/internal/host/systemd"
+	"murakumo/internal/lib/unitname"
 )
 
 // This file has the mounts of the fake systemd, and fake block devices.
@@ -16,7 +18,7 @@ import (
 type Disk struct {
 	// Lingers makes it busy without a unit, as after a lazy unmount. With Hangs, it does not answer.
 	Lingers, Hangs bool
-	// IsMounted reports that a script has mounted it.
+	// IsMounted reports that a script or a person has mounted it.
 	IsMounted bool
 	// Absent makes it no device.
 	Absent bool
@@ -40,21 +42,27 @@ func (h *Host) unitNow(name string) (now Unit) {
 }
 
 func (u Unit) mount() systemd.Mount {
-	return systemd.Mount{Unit: u.Name, Source: u.Source, Where: "/" + u.Name, OnEachHost: u.Enabled}
+	return systemd.Mount{Unit: u.Name, Source: u.Source, Where: "/" + u.Name, IsMounted: u.State != systemd.Stopped, OnEachHost: u.Enabled}
 }
 
-func (s fakeSystemd) SourceOf(_ context.Context, name string) (string, error) {
-	if u := s.host.unitNow(name); u.State == systemd.Stopped {
-		return u.Source, nil
-	}
-	return "", nil
-}
-
-func (s fakeSystemd) PulledIn(_ context.Context, name string) (mounts []systemd.Mount, _ error) {
-	for _, other := range s.host.unitNow(name).PullsIn {
-		if u := s.host.unitNow(other); u.State == systemd.Stopped || s.host.hasGate(other) {
-			mounts = append(mounts, u.mount())
+func (s fakeSystemd) MountsOf(_ context.Context, names, except []string) (mounts []systemd.Mount, _ error) {
+	for _, name := range names {
+		u := s.host.unitNow(name)
+		if u.Source == "" && u.PullsIn == nil { // a fake service has its short name
+			u = s.host.unitNow(strings.TrimSuffix(name, ".service"))
 		}
+		for _, other := range u.PullsIn {
+			if pulled := s.host.unitNow(other); !slices.Contains(except, other) {
+				m := pulled.mount()
+				if !s.host.hasGate(other) {
+					m.AtBootFor = pulled.AtBootFor
+				}
+				mounts = append(mounts, m)
+			}
+		}
+		own := u.mount()
+		own.Unit, _ = unitname.Full(name)
+		mounts = append(mounts, own)
 	}
 	return mounts, nil
 }
@@ -85,19 +93,20 @@ func (f fakeDisks) Number(path string) (number uint64) {
 	return number
 }
 
-func (f fakeDisks) Mounted() (paths []string, _ error) {
+func (f fakeDisks) Mounted() (map[string]string, error) {
+	places := map[string]string{}
 	mounts, err := f.fakeSystemd.Mounted(context.Background())
 	for _, m := range mounts {
-		paths = append(paths, m.Source)
+		places[m.Source] = m.Where
 	}
 	f.host.mu.Lock()
 	defer f.host.mu.Unlock()
 	for path, d := range f.host.machine.disks {
 		if d.IsMounted {
-			paths = append(paths, path)
+			places[path] = "/mnt"
 		}
 	}
-	return paths, err
+	return places, err
 }
 
 func (f fakeDisks) ProveFree(ctx context.Context, path string) error {
@@ -111,7 +120,8 @@ func (f fakeDisks) ProveFree(ctx context.Context, path string) error {
 	case now.Hangs:
 		<-ctx.Done()
 		return errors.New("it does not answer")
-	case now.Lingers || slices.Contains(mounted, path):
+	case now.Absent:
+	case now.Lingers || mounted[path] != "":
 		return disk.ErrBusy
 	}
 	return nil

@@ -48,6 +48,13 @@ func listedDevice(h *sim.Host) {
 
 func script(h *sim.Host) { h.EditUnit("mount", func(u *sim.Unit) { u.Mounts = device }) }
 
+// cleanScript mounts the device, and unmounts it at its stop.
+func cleanScript(h *sim.Host, unit string) {
+	h.EditUnit(unit, func(u *sim.Unit) {
+		u.Does = func(starts bool) { h.EditDisk(device, func(d *sim.Disk) { d.IsMounted = starts }) }
+	})
+}
+
 func lingers(h *sim.Host, does bool) { h.EditDisk(device, func(d *sim.Disk) { d.Lingers = does }) }
 
 // TestBusyDeviceResets: the proof comes before the earlier units stop, and the next daemon knows the device, too.
@@ -98,6 +105,14 @@ func TestSoundHostIsNotReset(t *testing.T) {
 			listedMount(h)
 			h.EditUnit("-.mount", func(u *sim.Unit) { u.Source, u.State, u.Enabled = device, systemd.Running, true })
 		},
+		"a local disk that an enabled unit needs": func(h *sim.Host) {
+			pulledInMount(h)
+			h.EditUnit("srv.mount", func(u *sim.Unit) { u.AtBootFor, u.StopFails = []string{"docker.service"}, "target is busy" })
+		},
+		"a listed device that a program takes": func(h *sim.Host) {
+			listedDevice(h)
+			h.EditUnit("disk", func(u *sim.Unit) { u.Does = func(starts bool) { lingers(h, starts) } })
+		},
 		"a mount of the boot that is late": func(h *sim.Host) {
 			pulledInMount(h)
 			h.EditUnit("srv.mount", func(u *sim.Unit) { u.Enabled, u.StopFails = true, "target is busy" })
@@ -131,9 +146,11 @@ func TestFailedStopCommand(t *testing.T) {
 		prepare func(*sim.Host)
 		resets  int
 	}{
-		"no device":     {func(*sim.Host) {}, 1},
-		"a busy device": {script, 1},
-		"a free device": {listedDevice, 0},
+		"no device":                             {func(*sim.Host) {}, 1},
+		"a busy device":                         {func(h *sim.Host) { listedDevice(h); script(h) }, 1},
+		"a free device":                         {func(h *sim.Host) { listedDevice(h); cleanScript(h, "mount") }, 0},
+		"the free device of another script":     {func(h *sim.Host) { listedDevice(h); cleanScript(h, "server") }, 1},
+		"a free device that may be of anything": {func(h *sim.Host) { cleanScript(h, "mount") }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withDisk(t, true, story.prepare, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -221,4 +238,134 @@ func TestListedDeviceIsAbsent(t *testing.T) {
 		wantInWhy(t, c.Hosts[1], "/dev/shared of mysql-server is no block device on server-01")
 		return c.Hosts[0]
 	})
+}
+
+func wantReset(t *testing.T, c *sim.Cluster) *sim.Host {
+	t.Helper()
+	wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT STOPPED", "/dev/shared is not proved to be free")
+	wantResets(t, c, 1, 0, 0)
+	return c.Hosts[1]
+}
+
+// TestStopExcusesNothing: a mount that the boot wants has got the device after the start.
+func TestStopExcusesNothing(t *testing.T) {
+	withDisk(t, true, listedMount, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[0].EditUnit("export.mount", func(u *sim.Unit) { u.Source, u.State, u.Enabled = device, systemd.Running, true })
+		time.Sleep(2 * time.Minute)
+		return wantReset(t, c)
+	})
+}
+
+// TestAdoptedMountIsProved: no start has noted a pulled-in disk, and its unit has ended by a lazy unmount.
+func TestAdoptedMountIsProved(t *testing.T) {
+	withDisk(t, true, func(*sim.Host) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		h := c.Hosts[0]
+		pulledInMount(h)
+		h.EditUnit("srv.mount", func(u *sim.Unit) { u.State = systemd.Running })
+		rereads["restart"](t, h)
+		time.Sleep(5 * time.Second)
+		h.EditUnit("srv.mount", func(u *sim.Unit) { u.State = systemd.Stopped })
+		lingers(h, true)
+		return wantReset(t, c)
+	})
+}
+
+// TestEarlyMountIsNotAdopted: a pulled-in disk is mounted on each host before any daemon has looked.
+func TestEarlyMountIsNotAdopted(t *testing.T) {
+	withDisk(t, true, func(h *sim.Host) {
+		pulledInMount(h)
+		h.EditUnit("srv.mount", func(u *sim.Unit) { u.State = systemd.Running })
+	}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		time.Sleep(10 * time.Second)
+		c.UnitStory()
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "server-02 is active", "!NOT")
+		wantWords(t, c.UnitStory(), "1 stops srv.mount", "2 starts srv.mount")
+		return c.Hosts[1]
+	})
+}
+
+// otherService gives a host a second service with one unit.
+func otherService(h *sim.Host, unit string) {
+	h.Edit(func(cfg *config.Config) {
+		alias, duty := cfg.Aliases[0], cfg.Duties[0]
+		alias.Name, duty.Name = "other", "other"
+		duty.Units, duty.VIPs, duty.IgnoreNeighbours = []string{unit}, nil, true
+		cfg.Aliases, cfg.Duties = append(cfg.Aliases, alias), append(cfg.Duties, duty)
+	})
+}
+
+// TestDiskOfOtherService: it was mounted during the start of a server that fails later.
+func TestDiskOfOtherService(t *testing.T) {
+	for _, mount := range []func(*sim.Host, string){mounts, cleanScript} {
+		withDisk(t, true, func(h *sim.Host) {
+			otherService(h, "other.mount")
+			mount(h, "other.mount")
+			h.EditUnit("other.mount", func(u *sim.Unit) { u.PullsIn = []string{"login"} })
+			h.EditUnit("login", func(u *sim.Unit) { u.StartTakes = 1500 * time.Millisecond }) // it ends during the start of the server
+			h.EditUnit("server", func(u *sim.Unit) { u.StartTakes = time.Second })
+		}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+			time.Sleep(10 * time.Second)
+			c.Hosts[0].EditUnit("server", func(u *sim.Unit) { u.HasFailed = true })
+			wantWords(t, order(t, c.Hosts[2], moveToSecond), "server-02 is active", "!NOT")
+			wantResets(t, c, 0, 0, 0)
+			return c.Hosts[1]
+		})
+	}
+}
+
+// TestMountOfTwoServices: the move of one service leaves it to the other one.
+func TestMountOfTwoServices(t *testing.T) {
+	withDisk(t, true, func(h *sim.Host) {
+		pulledInMount(h)
+		otherService(h, "web")
+		h.EditUnit("web", func(u *sim.Unit) { u.PullsIn = []string{"srv.mount"} })
+	}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "server-02 is active", "!NOT")
+		time.Sleep(time.Minute)
+		wantWords(t, c.UnitStory(), "!stops srv.mount")
+		return c.Hosts[1]
+	})
+}
+
+// TestDeviceBehindLogin: the device exists only while the first unit runs.
+func TestDeviceBehindLogin(t *testing.T) {
+	login := func(h *sim.Host) {
+		listedDevice(h)
+		cleanScript(h, "mount")
+		logs := func(in bool) { h.EditDisk(device, func(d *sim.Disk) { d.Absent = !in }) }
+		logs(false)
+		h.EditUnit("disk", func(u *sim.Unit) { u.Does = logs })
+	}
+	withDisk(t, true, login, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		lingers(c.Hosts[0], true)
+		return wantReset(t, c)
+	})
+	withDisk(t, true, login, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		lingers(c.Hosts[1], true)
+		wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT MOVED")
+		time.Sleep(time.Minute)
+		wantWords(t, c.UnitStory(), "!2 starts mount")
+		wantResets(t, c, 0, 0, 0)
+		return c.Hosts[0]
+	})
+}
+
+// TestMountOnStandby: a person mounts the device at a place that is no unit of the service.
+func TestMountOnStandby(t *testing.T) {
+	for _, prepare := range []func(*sim.Host){listedMount, pulledInMount, listedDevice} {
+		withDisk(t, true, prepare, func(t *testing.T, c *sim.Cluster) *sim.Host {
+			h := c.Hosts[1]
+			h.EditDisk(device, func(d *sim.Disk) { d.IsMounted = true })
+			time.Sleep(10 * time.Second)
+			wantInWhy(t, c.Hosts[0], "/dev/shared of mysql-server is mounted at /mnt on server-02", "check the file system")
+			c.Hosts[0].Break()
+			time.Sleep(time.Minute)
+			wantWords(t, c.UnitStory(), "!2 starts", "3 starts server")
+			h.EditDisk(device, func(d *sim.Disk) { d.IsMounted = false })
+			time.Sleep(10 * time.Second)
+			wantWords(t, order(t, c.Hosts[2], moveToSecond), "server-02 is active", "!NOT")
+			c.Hosts[0].Mend()
+			return h
+		})
+	}
 }

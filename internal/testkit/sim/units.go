@@ -44,6 +44,10 @@ type Unit struct {
 	PullsIn []string
 	// Mounts is a device that its start mounts as a script does, also if the start fails. No stop frees it.
 	Mounts string
+	// AtBootFor has the enabled units that pull it in.
+	AtBootFor []string
+	// Does runs when its start or its stop has succeeded.
+	Does func(starts bool)
 	// With StopCommandFails, its stop is not proved until the failure is reset.
 	StopCommandFails bool
 	// WaitsFor is what its start waits for while it is Queued.
@@ -308,6 +312,9 @@ func (s fakeSystemd) job(ctx context.Context, name, verb string, to systemd.Stat
 	})
 	if fails != "" {
 		return errors.New(fails)
+	}
+	if before.Does != nil {
+		before.Does(to == systemd.Running)
 	}
 	return nil
 }
