@@ -27,7 +27,7 @@ func TestWatchdogs(t *testing.T) {
 	first.setWatchdog(doesNothing)
 
 	s.begin("the daemon resets a host that is cut off, and whose mount is busy")
-	first.sh("systemd-run --working-directory=/srv sleep infinity; sync")
+	first.sh("systemd-run sh -c 'cd /srv; exec sleep infinity'; sync") // the daemon would stop a unit that requires the mount
 	first.cutCables(true)
 	s.awaitKernel(second, plainMounted)
 	s.wantEntries(first, map[string]int{expired: 1, watchdog: 0, ownReset: 1, reset: 1, plainUnmounted: 0})
