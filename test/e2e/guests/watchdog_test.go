@@ -30,7 +30,8 @@ func TestWatchdogs(t *testing.T) {
 	first.sh("systemd-run sh -c 'cd /srv; exec sleep infinity'; sync") // the daemon would stop a unit that requires the mount
 	first.cutCables(true)
 	s.awaitKernel(second, plainMounted)
-	s.wantEntries(first, map[string]int{expired: 1, watchdog: 0, ownReset: 1, reset: 1, plainUnmounted: 0})
+	s.awaitEntry(first, fromEmulator, reset) // the firmware adds a second one
+	s.wantEntries(first, map[string]int{expired: 1, watchdog: 0, ownReset: 1, plainUnmounted: 0})
 	first.cutCables(false)
 	s.awaitStandby(first)
 	first.sh("! systemctl start srv.mount && systemctl is-active local-fs.target && ! journalctl -b -t systemd-fsck | grep vdb")
