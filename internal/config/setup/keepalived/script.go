@@ -180,13 +180,7 @@ func (t *translator) hooks(a *alias, s *Statement, kind, priority string) {
 }
 
 // hook returns the commands as one hook, nil if there are none.
-func (t *translator) hook(all []command) *tree.Node {
-	var commands []command
-	for _, c := range all {
-		if !slices.ContainsFunc(commands, func(other command) bool { return slices.Equal(t.argv(c), t.argv(other)) }) {
-			commands = append(commands, c)
-		}
-	}
+func (t *translator) hook(commands []command) *tree.Node {
 	if len(commands) == 0 {
 		return nil
 	}

@@ -159,7 +159,7 @@ func (t *translator) script(s *Statement, c *check) {
 	}
 	t.noteCommand(line, "script "+s.peek(1), "command")
 	cmd := t.command(line, s.find("user"), 1)
-	t.examine(line, cmd, "let it end with exit 1 there, which moves the address")
+	t.examine(line, cmd, "let it end with exit 1 there, and give it no weight, so that its failure moves the address")
 	c.text = t.scriptCheck(cmd)
 }
 

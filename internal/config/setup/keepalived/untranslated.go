@@ -42,7 +42,7 @@ var needed = byKeyword(map[string]string{
 // advice has what to do about other statements that have no equivalent.
 var advice = byKeyword(map[string]string{
 	"bfd_instance track_bfd": "is not needed: takeover-after: 0.4 in the alias notices a dead host as fast",
-	"use_vmac use_vmac_addr": "is not translated: the address moves to the link address of the other host, which tells the neighbours. Nothing to do, unless one of them ignores that",
+	"use_vmac use_vmac_addr": "is not translated: the address moves to the link address of the other host, which tells the neighbours. Look for a neighbour that ignores that, and for scripts and rules that name the interface of keepalived",
 	"use_ipvlan":             "is not translated: the address is on the interface itself",
 	"startup_script":         "is not translated: run it with ExecStartPre= (systemctl edit murakumo)",
 	"shutdown_script":        "is not translated: run it with ExecStopPost= (systemctl edit murakumo)",
