@@ -19,8 +19,8 @@ var unneeded = strings.Fields(`
 	no_virtual_ipaddress old_unicast_checksum preempt process_name process_names promote_secondaries random_seed
 	reload_check_config reload_file router_id script_security script_user state sync_group_tracking_weight tls_compliant
 	tmp_config_directory umask unicast_fault_no_peer unicast_ttl use_pid_dir use_symlink_paths version virtual_router_id vmac_* vrrp_check_unicast_src
-	vrrp_garp_* vrrp_gna_interval vrrp_ipsets vrrp_iptables vrrp_mcast_group? vrrp_min_garp vrrp_rx_bufs_* vrrp_strict
-	vrrp_version vrrp_vmac_garp_intvl strict_mode warmup *v3_checksum_as_v2 *_cpu_affinity *_dump_file *_no_swap *_process_name
+	vrrp_garp_* vrrp_gna_interval vrrp_ipsets vrrp_iptables vrrp_mcast_group? vrrp_min_garp vrrp_rx_bufs_*
+	vrrp_version vrrp_vmac_garp_intvl warmup *v3_checksum_as_v2 *_cpu_affinity *_dump_file *_no_swap *_process_name
 	*_rcv_bufs* *_rlimit_* *_rt_priority bfd_priority checker_priority vrrp_priority *higher_prio_send_advert
 	*lower_prio_no_advert *owner_ignore_adverts *skip_check_adv_addr`)
 
@@ -41,13 +41,14 @@ var needed = byKeyword(map[string]string{
 
 // advice has what to do about other statements that have no equivalent.
 var advice = byKeyword(map[string]string{
-	"bfd_instance track_bfd": "is not needed: takeover-after: 0.4 in the alias notices a dead host as fast",
-	"use_vmac use_vmac_addr": "is not translated: the address moves to the link address of the other host, which tells the neighbours. Look for a neighbour that ignores that, and for scripts and rules that name the interface of keepalived",
-	"use_ipvlan":             "is not translated: the address is on the interface itself",
-	"startup_script":         "is not translated: run it with ExecStartPre= (systemctl edit murakumo)",
-	"shutdown_script":        "is not translated: run it with ExecStopPost= (systemctl edit murakumo)",
-	"vrf":                    "is not translated: write the interface of the VRF after the address in vip",
-	"no_accept":              "is not translated: the active host accepts connections to the virtual IP, unless its firewall refuses them",
+	"bfd_instance track_bfd":  "is not needed: takeover-after: 0.4 in the alias notices a dead host as fast",
+	"use_vmac use_vmac_addr":  "is not translated: the address moves to the link address of the other host, which tells the neighbours. Look for a neighbour that ignores that, and for scripts and rules that name the interface of keepalived",
+	"use_ipvlan":              "is not translated: the address is on the interface itself",
+	"startup_script":          "is not translated: run it with ExecStartPre= (systemctl edit murakumo)",
+	"shutdown_script":         "is not translated: run it with ExecStopPost= (systemctl edit murakumo)",
+	"vrf":                     "is not translated: write the interface of the VRF after the address in vip",
+	"no_accept":               "is not translated: the active host accepts connections to the virtual IP, unless its firewall refuses them",
+	"vrrp_strict strict_mode": "is not translated: in strict mode, keepalived can refuse connections to the virtual IP. Here the active host accepts them, unless its firewall refuses them",
 	"lvs_sync_daemon lvs_sync_daemon_interface":                                                                                    "is not translated: connections through the load balancer end when the address moves",
 	"notify_fifo vrrp_notify_fifo lvs_notify_fifo":                                                                                 "is not translated: mrkmctl watch --json prints the changes",
 	"quorum_up quorum_down notify_up notify_down notify_fifo_script vrrp_notify_fifo_script lvs_notify_fifo_script":                "is not called: let mrkmctl watch --json start it, if you need it",

@@ -75,7 +75,7 @@ func (t *translator) aliases(w *writer, all []*alias) {
 		a.writeRanking(w, pad)
 		w.field(pad, "preempt", seconds(a.preempt(), 0), "this host takes over from one with a lower rank")
 		t.check(w, pad, a)
-		if len(a.checks)+len(a.furtherLinks())+len(a.scripts["on-fault"]) > 0 {
+		if a.canHaveFault() {
 			w.field(pad, "release-unhealthy", tree.PlainText("true"), "also if no host can take over")
 		}
 		for _, state := range states {
@@ -90,6 +90,12 @@ func (t *translator) aliases(w *writer, all []*alias) {
 		}
 		w.field(pad, "takeover-after", seconds(silence, 3), "")
 	}
+}
+
+// canHaveFault reports whether keepalived can enter FAULT, in which a host has no address. A check with a weight never leads there.
+func (a *alias) canHaveFault() bool {
+	tracksUnnamedLink := hasVIPOn(a.vips(), "")
+	return tracksUnnamedLink || len(a.checks)+len(a.trackedLinks())+len(a.scripts["on-fault"]) > 0
 }
 
 // writeRanking writes the checks with a weight.
