@@ -77,7 +77,7 @@ func (p processID) handles(signal syscall.Signal) bool {
 	})
 }
 
-// findKeepalived returns the main process of a keepalived in the network of this process, 0 if there is none. Of several, it prefers
+// findKeepalived returns the main process of a keepalived in the network of this process, or 0. Of several, it prefers
 // a proven one, and the one that runs with a file.
 func findKeepalived(file string) (found processID) {
 	var all []processID

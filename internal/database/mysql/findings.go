@@ -65,7 +65,8 @@ func (cm *comparison) compareWith(primary database.History) {
 func (cm *comparison) forget() {
 	cm.mu.Lock()
 	defer cm.mu.Unlock()
-	cm.known, cm.saved, cm.isLoaded, cm.written = reference{}, reference{}, true, nil
+	cm.known, cm.saved = reference{}, reference{}
+	cm.isLoaded, cm.written = true, nil
 }
 
 // reference returns what is known about the primary, also from before the start of the daemon.

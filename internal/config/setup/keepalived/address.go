@@ -35,7 +35,7 @@ func useDefault(s *Statement, name, value string) bool {
 	return s.peek(s.option(name)) == value && s.value(name) != ""
 }
 
-// broadcast returns the address that a word after brd stands for, invalid if there is none. + is the last one of the subnet, and - the first.
+// broadcast returns the address that a word after brd stands for, or an invalid one. + is the last one of the subnet, and - the first.
 func broadcast(subnet netip.Prefix, word string) netip.Addr {
 	first := subnet.Masked().Addr().As4()
 	switch hasRoom := subnet.Bits() <= 30; {

@@ -32,7 +32,7 @@ type instance struct {
 	grouped   bool // in a vrrp_sync_group
 }
 
-// interfaceOf returns the statement that names the interface of an instance, nil if there is none.
+// interfaceOf returns the statement that names the interface of an instance, or nil.
 func (t *translator) interfaceOf(s *Statement) *Statement {
 	return cmp.Or(s.find("interface"), t.global.find("default_interface"))
 }

@@ -53,7 +53,7 @@ func (t *translator) findMade() (all madeInterfaces) {
 	return all
 }
 
-// chosenName returns the name among the arguments of use_vmac or use_ipvlan, "" if there is none.
+// chosenName returns the name among the arguments of use_vmac or use_ipvlan, or "".
 func chosenName(s *Statement) string {
 	if at := s.option("name"); at > 0 {
 		return s.peek(at)
