@@ -86,6 +86,9 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	if err != nil {
 		return err
 	}
+	if err := c.Init.checkWatchdog(next); err != nil {
+		return err
+	}
 	if err := own.verify(next); err != nil {
 		return err
 	}
