@@ -3,13 +3,13 @@ package systemd
 import (
 	"cmp"
 	"context"
-	"os"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/coreos/go-systemd/v22/unit"
 
+	"murakumo/internal/lib/textfile"
 	"murakumo/internal/lib/unitname"
 )
 
@@ -42,7 +42,7 @@ func (p Properties) sourceInFiles() (source string) {
 		return ""
 	}
 	for _, file := range p.units("FragmentPath", "DropInPaths") {
-		text, _ := os.ReadFile(file) // it may have been removed since the last reload
+		text, _, _ := textfile.Read(file, textfile.MaxSize) // it may have been removed since the last reload
 		options, _ := unit.DeserializeOptions(strings.NewReader(string(text)))
 		for _, o := range options {
 			if o.Section == "Mount" && o.Name == "What" {
