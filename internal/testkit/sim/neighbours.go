@@ -17,7 +17,8 @@ type neighbours struct {
 	asked    atomic.Pointer[time.Time] // when another host asked last for the VIP that this one offers
 
 	asking struct {
-		sync.Mutex // guards what follows
+		sync.Mutex        // guards what follows
+		alias      string // which has asked last
 		on         bool
 		quiet      time.Time // since when no machine answers; zero: one does, or none was asked yet
 		heard      bool      // one has answered
@@ -37,6 +38,10 @@ func (a *addresses) Ask(alias string, vips []config.VIP) {
 	s := &a.asking
 	s.Lock()
 	defer s.Unlock()
+	if len(vips) == 0 && alias != s.alias { // a further service without an address ends no question of the first one
+		return
+	}
+	s.alias = alias
 	began := !s.on && len(vips) > 0
 	if s.on = len(vips) > 0; began {
 		s.quiet, s.heard, s.now = time.Time{}, false, failover.Probe{Pending: true}
