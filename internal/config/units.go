@@ -55,7 +55,7 @@ func CheckUnit(name string) error {
 // unitFailures is how often unit-check has to fail in a row by default. A restart costs more than a move of an address.
 const unitFailures = 5
 
-// readUnitRule gives unit-check the times and counts of its alias.
+// readUnitRule sets the times and counts of unit-check from its alias.
 func readUnitRule(has func(key string) bool, e *aliasEntry) {
 	if !has("unit-check") {
 		return

@@ -125,7 +125,7 @@ func watchMounts(t *testing.T, a, b *container.Disk) {
 	})
 }
 
-// join gives a host that has booted its network, its watchdog and its daemon.
+// join sets up the network, the watchdog and the daemon of a host that has booted.
 func (h *diskHost) join(t *testing.T) {
 	t.Helper()
 	_ = needs.Command("ip", "-n", h.lab.bridge, "link", "del", "to-"+h.Name).Run() // the kernel may have removed it

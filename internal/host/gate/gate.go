@@ -1,4 +1,4 @@
-// Package gate lets systemd start the units of a service only on its active host, no matter who asks.
+// Package gate lets systemd start the units of a service only on its active host.
 //
 // Each unit gets a drop-in that demands a file in /run. The daemon makes that file before it starts the unit, and
 // removes it before the stop. So a takeover needs no reload of systemd, and each boot begins with closed gates.

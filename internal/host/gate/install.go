@@ -34,7 +34,7 @@ func (g OfDaemon) Installed() []Entry {
 	return slices.DeleteFunc(all, func(e Entry) bool { return e.Owner != g.owner })
 }
 
-// Install gives a gate to these units, and takes it from the other ones of this daemon. systemd is reloaded if that
+// Install adds the gates of these units, and removes the other ones of this daemon. systemd is reloaded if that
 // changes something, or on demand.
 func (g OfDaemon) Install(ctx context.Context, wanted []Entry, reload bool) error {
 	if !systemd.Runs() || len(wanted) == 0 && len(g.Installed()) == 0 {

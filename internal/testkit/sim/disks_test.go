@@ -284,7 +284,7 @@ func TestEarlyMountIsNotAdopted(t *testing.T) {
 	})
 }
 
-// otherService gives a host a second service with one unit.
+// otherService adds a second service with one unit to a host.
 func otherService(h *sim.Host, unit string) {
 	h.Edit(func(cfg *config.Config) {
 		alias, duty := cfg.Aliases[0], cfg.Duties[0]

@@ -20,7 +20,7 @@ type Disk struct {
 	name string // such as loop3
 }
 
-// AddDisk gives a host a disk as /dev/NAME, also after each Reboot. It ends with the test.
+// AddDisk attaches a disk to a host as /dev/NAME, also after each Reboot. It ends with the test.
 func (h *Host) AddDisk(t *testing.T, name string) *Disk {
 	t.Helper()
 	dir := t.TempDir()

@@ -26,7 +26,7 @@ type Watchdog struct {
 	closeDisarms bool // the letter V was written last
 }
 
-// AddWatchdog gives a host /dev/watchdog0 until its power goes off. When that fires, it calls fired, and then cuts the power.
+// AddWatchdog adds /dev/watchdog0 to a host until its power goes off. When that fires, it calls fired, and then cuts the power.
 func (h *Host) AddWatchdog(t *testing.T, timeout time.Duration, fired func()) *Watchdog {
 	t.Helper()
 	fd, err := unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0)
