@@ -1,0 +1,59 @@
+package sighting
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+)
+
+// Outage is a time in which a subject was not known to be up. Clients failed for at least its time
+// down, and at most for all of it. It is also the record that hosts store.
+type Outage struct {
+	availability.Subject
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+	// Lasts reports that it was not over at To.
+	Lasts  bool              `json:"lasts,omitempty"`
+	Lane   Lane              `json:"lane"`
+	Causes []Sighting[Cause] `json:"causes,omitempty"` // the oldest first
+	// Witnesses are the hosts whose logs it was made from.
+	Witnesses []netip.Addr `json:"witnesses,omitempty"`
+}
+
+// Time returns for how long it had a state.
+func (o Outage) Time(state availability.State) (sum time.Duration) {
+	for _, s := range o.Lane {
+		if s.Saw == state {
+			sum += s.Length()
+		}
+	}
+	return sum
+}
+
+// moment is too short to end an outage, and to be told as unknown.
+const moment = time.Second
+
+// Outages returns those of a subject since a time, the oldest first.
+func (e Evidence) Outages(subject availability.Subject, since time.Time) (all []Outage) {
+	lane := e.Lane(subject, since)
+	for _, s := range lane {
+		if s.Saw == availability.Up {
+			continue
+		}
+		if n := len(all); n == 0 || s.From.Sub(all[n-1].To) >= moment {
+			all = append(all, Outage{Subject: subject, From: s.From})
+		}
+		all[len(all)-1].To = s.To
+	}
+	for i := range all {
+		o := &all[i]
+		o.Lasts, o.Lane = o.To.Equal(e.Now), lane.Between(o.From, o.To)
+		o.Causes = e.causesOf(*o)
+		for _, l := range e.Logs {
+			o.Witnesses = append(o.Witnesses, l.Host)
+		}
+	}
+	return slices.DeleteFunc(all, func(o Outage) bool { return o.Time(availability.Down) == 0 && o.To.Sub(o.From) < moment })
+}
