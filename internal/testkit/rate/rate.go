@@ -14,8 +14,7 @@ type Count struct{ Wrong, Trials int }
 
 // The counts of 0.11. To measure one again, run its test with new seeds: it logs its count.
 var (
-	Nights         = Count{Wrong: 1, Trials: 400} // TestRandomNight
-	NightsOfNames  = Count{Wrong: 0, Trials: 150} // TestRandomNightOfName
+	Nights         = Count{Wrong: 1, Trials: 550} // the statuses of TestRandomNight
 	OutageStories  = Count{Wrong: 0, Trials: 100} // TestOutages
 	Rounds         = Count{Wrong: 0, Trials: 36}  // TestRandomFaults
 	DatabaseFaults = Count{Wrong: 0, Trials: 30}  // TestCombinations -hard; measured with PostgreSQL
@@ -47,6 +46,20 @@ func (c Count) Judge(t testing.TB, released Count) {
 	if c.isWorseThan(released) {
 		t.Error("wrong reports have become more frequent; with -v, each has a line with WRONG")
 	}
+}
+
+// Share returns the part of the trials that were wrong.
+func (c Count) Share() float64 { return float64(c.Wrong) / float64(max(1, c.Trials)) }
+
+// SurelyExceeds reports whether trials that go wrong at the rate of the limit give such a count in less than one of a
+// million runs. That leaves room for trials that depend on each other.
+func (c Count) SurelyExceeds(limit float64) bool {
+	chance := 0.0
+	for wrong := c.Wrong; wrong <= c.Trials; wrong++ {
+		each := float64(wrong)*math.Log(limit) + float64(c.Trials-wrong)*math.Log1p(-limit)
+		chance += math.Exp(logChoose(c.Trials, wrong) + each)
+	}
+	return c.Trials > 0 && chance < 1e-6
 }
 
 // isWorseThan is Fisher's exact test, one-sided. If both rates are equal, the wrong trials fall on

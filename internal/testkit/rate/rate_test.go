@@ -31,9 +31,19 @@ func TestOneWrongReportPasses(t *testing.T) {
 
 // Each count of 0.11 has enough trials to fail a run of 30 in which every fourth report is wrong.
 func TestCountsCanFail(t *testing.T) {
-	for _, released := range []Count{Nights, NightsOfNames, OutageStories, Rounds, DatabaseFaults} {
+	for _, released := range []Count{Nights, OutageStories, Rounds, DatabaseFaults} {
 		if bad := (Count{Wrong: 8, Trials: 30}); !bad.isWorseThan(released) {
 			t.Errorf("%v passes beside %v", bad, released)
+		}
+	}
+}
+
+func TestSurelyExceeds(t *testing.T) {
+	for count, want := range map[Count]bool{
+		{0, 0}: false, {0, 10}: false, {3, 10}: false, {6, 10}: true, {60, 1900}: false, {95, 1900}: true,
+	} {
+		if got := count.SurelyExceeds(0.025); got != want {
+			t.Errorf("%v surely exceeds 2.5 %%: %v", count, got)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -10,9 +9,6 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/report/why"
-	"murakumo/internal/testkit/needs"
-	"murakumo/internal/testkit/rate"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -60,21 +56,6 @@ func staysInName(h *sim.Host) bool {
 	}
 	own, _ := roster.ServiceOf(h.Core().View(), sim.Service, nil).Candidate(h.Addr)
 	return own.Serves()
-}
-
-// isUnseenByGossip reports whether a time is in a silence that gossip may not have found yet: the hosts of a name have
-// no heartbeats. If it has gone on, the history has to have a doubt about it.
-func (n *night) isUnseenByGossip(at time.Time, past why.History) bool {
-	return n.isOfName && slices.ContainsFunc(n.faults, func(f *nightFault) bool {
-		isHit := func(h *sim.Host) bool { return n.hits(f, h) }
-		end := cmp.Or(f.to, past.Until)
-		doubts := func(in why.Incident) bool {
-			return in.Unsure && in.Begin.Before(end) && cmp.Or(in.End, past.Until).After(f.from)
-		}
-		isSilence := slices.Contains(silences, f.trouble) && slices.ContainsFunc(n.candidates, isHit)
-		isEarly := !at.Before(f.from) && at.Before(end) && at.Sub(f.from) < gossipMisses
-		return isSilence && isEarly && (end.Sub(f.from) < gossipMisses || slices.ContainsFunc(past.Incidents, doubts))
-	})
 }
 
 // gossipMisses is how long gossip needs at most to find a host dead: its turn for a probe, and gossip-node-lifetime.
@@ -310,16 +291,6 @@ func TestOutageOutlastsItsWitness(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		n.inject(powerLoss, n.Hosts[0])
 		n.wantHistory("was down for about")
-	})
-}
-
-// TestRandomNightOfName is [TestRandomNight] for such a name.
-func TestRandomNightOfName(t *testing.T) {
-	needs.Long(t)
-	countedStories(t, needs.Size(3, 3, 60), rate.NightsOfNames, func(t *testing.T, seed uint64) bool {
-		n := newNight(t, nameSetup, anyLayout[seed%uint64(len(anyLayout))], false, seed)
-		defer n.Stop()
-		return n.pass()
 	})
 }
 
