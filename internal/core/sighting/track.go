@@ -38,6 +38,26 @@ func (t *Track[T]) Note(saw T, from, to time.Time) {
 	*t = append(*t, Sighting[T]{Saw: saw, From: from, To: to})
 }
 
+// Insert is like Note, and keeps what the track has after that time.
+func (t *Track[T]) Insert(saw T, from, to time.Time) {
+	t.splice(from, to, func() { t.Note(saw, from, to) })
+}
+
+// Erase forgets what the track has between two times.
+func (t *Track[T]) Erase(from, to time.Time) { t.splice(from, to, func() { t.Cut(from) }) }
+
+// splice makes a change that cuts the track, and restores the part after it.
+func (t *Track[T]) splice(from, to time.Time, change func()) {
+	if !to.After(from) {
+		return
+	}
+	rest := slices.Clone((*t)[t.firstEndingAfter(to):])
+	change()
+	for _, s := range rest {
+		t.Note(s.Saw, latest(s.From, to), s.To)
+	}
+}
+
 // Cut forgets what the track has from a time on.
 func (t *Track[T]) Cut(at time.Time) {
 	n := sort.Search(len(*t), func(i int) bool { return !(*t)[i].From.Before(at) })
@@ -57,6 +77,9 @@ func (t Track[T]) At(when time.Time) (saw T, found bool) {
 
 // Between returns a copy of the part between two times.
 func (t Track[T]) Between(from, to time.Time) Track[T] {
+	if !to.After(from) {
+		return nil
+	}
 	rest := t[t.firstEndingAfter(from):]
 	part := slices.Clone(rest[:sort.Search(len(rest), func(i int) bool { return !rest[i].From.Before(to) })])
 	if n := len(part); n > 0 {

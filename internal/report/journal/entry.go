@@ -39,6 +39,9 @@ const (
 	Missed Event = "missed"
 	// Deaf says that no packet arrives at this machine, although two others should send some.
 	Deaf Event = "deaf"
+	// Alone says that this node has heard no other one for Unnoticed seconds, although one should run. InTouch ends that.
+	Alone   Event = "alone"
+	InTouch Event = "in-touch"
 
 	Healthy   Event = "healthy"   // the service works
 	Unhealthy Event = "unhealthy" // it does not; Error has what the check found
@@ -77,12 +80,12 @@ const (
 	// Peer became active for Alias or no longer is, healthy or unhealthy: Status is the event of its own journal, which may be lost with it.
 	Seen Event = "seen"
 
-	// Peer has concluded from client checks that Alias has the state Status, since Unnoticed seconds. Without a
-	// status, that is over. Error has what the test of this node found.
-	Tested Event = "tested"
+	// Tried says that for Unnoticed seconds, the client checks of the services Names, which Peer has, have had the result
+	// Status on this node: up, down with Error, or unknown because it no longer tests.
+	Tried Event = "tried"
 
-	// Peer is active for Alias, and silent. For Unnoticed seconds, the client check of this node has had the result
-	// Status: up, down with Error, or unknown because it no longer tests. A result ends with its daemon at the latest.
+	// 0.11 has recorded these in its place, each for one Alias. Tested has the verdict of Peer, and no Status at its end.
+	Tested       Event = "tested"
 	TestedSilent Event = "tested-silent"
 
 	// Found is the reason if Peer was active already when this node met it.
@@ -165,6 +168,8 @@ type Entry struct {
 	Names  []string          `json:"names,omitempty"`
 	Vacant bool              `json:"vacant,omitempty"`
 	At     string            `json:"at,omitempty"`
+	// Serves reports that this host serves these services itself.
+	Serves bool `json:"serves,omitempty"`
 	// Static reports that these services are static names, which the host only checks.
 	Static bool `json:"static,omitempty"`
 	// Idle are the hosts of these names that serve nobody; see [availability.Standing].
@@ -262,11 +267,11 @@ func clipText(text string) string {
 // topic returns the entries among which this one competes for space.
 func (e Entry) topic() string {
 	switch {
-	case e.Event == State:
+	case e.Event == State, e.Event == Tried:
 		return states
 	case e.Event == Unpublished:
 		return statics
-	case e.Event == Missed, e.Event == Deaf:
+	case e.Event == Missed, e.Event == Deaf, e.Event == Alone, e.Event == InTouch:
 		return silences
 	case e.IsGlitch():
 		return e.Alias + glitches

@@ -10,7 +10,7 @@ import (
 // Sightings returns what a host has seen until now, by the entries of its journal, the oldest first.
 // They can be those of an earlier release.
 func Sightings(host netip.Addr, entries []Entry, now time.Time) sighting.Log {
-	var v views
+	v := views{host: host}
 	c := causes{host: host}
 	for _, e := range entries {
 		v.read(e)

@@ -1,16 +1,181 @@
 package journal
 
 import (
+	"maps"
+	"net/netip"
+	"slices"
 	"time"
 
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/sighting"
 )
 
+// forever is the end of a sighting that no entry has ended yet.
+var forever = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // views reads from the entries of a host when it has watched, and what it saw of each subject.
-type views struct{}
+// A sighting lasts until an entry changes it, or until the last sign of life of its daemon.
+type views struct {
+	host     netip.Addr
+	watch    sighting.Track[sighting.Company]
+	subjects map[availability.Subject]*sighting.Sights
 
-func (v *views) read(e Entry) {}
+	// Of the latest daemon:
+	started, lastSign time.Time
+	hasStates         bool // releases before 0.11 have recorded none
+}
 
-func (v *views) until(now time.Time) (sighting.Track[sighting.Company], []sighting.Sights) {
-	return nil, nil
+// read takes the next entry.
+func (v *views) read(e Entry) {
+	if e.Event == Started || v.started.IsZero() {
+		v.restart(e)
+	}
+	if e.Time.After(v.lastSign) {
+		v.lastSign = e.Time
+	}
+	if e.Cut && (e.Alias == "" && !e.Peer.IsValid()) { // starts and stops are missing before it
+		v.watch = sighting.Track[sighting.Company]{{From: e.Time, To: forever}}
+	}
+	switch e.Event {
+	case Stopped:
+		v.watch.Cut(e.Time)
+	case Unseen:
+		v.watch.Erase(e.Time.Add(-duration(e.Seconds)), e.Time)
+	case Alone, Deaf:
+		v.noteCompany(sighting.Alone, v.began(e))
+	case InTouch, Missed, Joined:
+		v.noteCompany(sighting.InTouch, v.began(e))
+	case State:
+		v.readState(e)
+	case Tried, Tested, TestedSilent:
+		v.readTests(e)
+	case Taking, Active:
+		v.readTakeover(e)
+	}
+	if !v.hasStates && e.Alias != "" {
+		v.readDuty(e)
+	}
+}
+
+// until returns what was read, as far as it lies before now.
+func (v *views) until(now time.Time) (watch sighting.Track[sighting.Company], subjects []sighting.Sights) {
+	for _, subject := range slices.SortedFunc(maps.Keys(v.subjects), availability.Subject.Compare) {
+		s := v.subjects[subject]
+		subjects = append(subjects, sighting.Sights{Subject: subject, Views: s.Views.Between(time.Time{}, now), Tests: s.Tests.Between(time.Time{}, now)})
+	}
+	return v.watch.Between(time.Time{}, now), subjects
+}
+
+// restart ends what the daemon before has seen. Without states, nothing records again a duty that goes on.
+func (v *views) restart(e Entry) {
+	for subject, s := range v.subjects {
+		if v.hasStates || !slices.Contains(e.Resumed, subject.Name) {
+			s.Views.Cut(v.lastSign)
+		}
+		s.Tests.Cut(v.lastSign)
+	}
+	v.watch.Cut(v.lastSign)
+	v.watch.Note(sighting.InTouch, e.Time, forever)
+	v.started, v.lastSign, v.hasStates = e.Time, e.Time, false
+}
+
+// began returns to when an entry dates its change back. No daemon has seen anything before its start.
+func (v *views) began(e Entry) time.Time {
+	return slices.MaxFunc([]time.Time{v.started, e.Time.Add(-duration(e.Unnoticed))}, time.Time.Compare)
+}
+
+func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
+
+// noteCompany changes only the latest time in which the daemon has watched.
+func (v *views) noteCompany(c sighting.Company, from time.Time) {
+	if n := len(v.watch); n > 0 && v.watch[n-1].To.Equal(forever) {
+		v.watch.Note(c, slices.MaxFunc([]time.Time{from, v.watch[n-1].From}, time.Time.Compare), forever)
+	}
+}
+
+func (v *views) of(kind availability.Kind, name string) *sighting.Sights {
+	subject := availability.Subject{Kind: kind, Name: name}
+	if kind != availability.Service {
+		subject.Host = v.host
+	}
+	if v.subjects == nil {
+		v.subjects = map[availability.Subject]*sighting.Sights{}
+	}
+	if v.subjects[subject] == nil {
+		v.subjects[subject] = &sighting.Sights{Subject: subject}
+	}
+	return v.subjects[subject]
+}
+
+func (v *views) readState(e Entry) {
+	if !v.hasStates { // from now on, states replace what readDuty has found
+		for _, s := range v.subjects {
+			s.Views.Cut(e.Time)
+		}
+		v.hasStates = true
+	}
+	claim := sighting.Claim{State: availability.ParseState(e.Status), Weight: sighting.FirstHand}
+	if claim.State == availability.Up && e.Kind == availability.Service && !e.Serves {
+		claim.Weight = sighting.Hearsay
+	}
+	for _, name := range e.Names {
+		if s := v.of(e.Kind, name); e.Status == Withdrawn {
+			s.Views.Cut(e.Time)
+		} else {
+			s.Views.Note(claim, v.began(e), forever)
+		}
+	}
+}
+
+// readTests takes a result of client checks. 0.11 has an entry for each alias.
+func (v *views) readTests(e Entry) {
+	names := e.Names
+	if e.Alias != "" {
+		names = []string{e.Alias}
+	}
+	state := availability.ParseState(e.Status)
+	for _, name := range names {
+		if s := v.of(availability.Service, name); state == availability.Unknown {
+			s.Tests.Cut(v.began(e))
+		} else {
+			s.Tests.Note(sighting.Claim{State: state, Weight: sighting.Tested}, v.began(e), forever)
+		}
+	}
+}
+
+// readTakeover takes the time since the last heartbeat of the host that this one replaces. It is over before the next look.
+func (v *views) readTakeover(e Entry) {
+	claim := sighting.Claim{State: availability.Down, Weight: sighting.FirstHand}
+	if e.Isolated {
+		claim.Weight = sighting.Isolated
+	}
+	if e.Cause.Is(cause.Silent) {
+		v.of(availability.Service, e.Alias).Views.Insert(claim, v.began(e), e.Time)
+	}
+}
+
+// readDuty takes what a daemon without states has recorded of its own duty. Other times stay unknown.
+func (v *views) readDuty(e Entry) {
+	note := func(state availability.State, from time.Time) {
+		v.of(availability.Service, e.Alias).Views.Note(sighting.Claim{State: state, Weight: sighting.FirstHand}, from, forever)
+	}
+	var own sighting.Claim // it has a state only while the host has the duty
+	if s := v.subjects[availability.OfService(e.Alias)]; s != nil {
+		own, _ = s.Views.At(forever.Add(-1))
+	}
+	switch {
+	case e.Event == Active && !e.Undelivered && e.Reason != "reassert", e.Event == Delivered:
+		note(availability.Up, e.Time)
+	case e.Event == Waited:
+		waited := Entry{Time: e.Time, Unnoticed: e.Seconds}
+		v.of(availability.Service, e.Alias).Views.Insert(sighting.Claim{State: availability.Down, Weight: sighting.FirstHand}, v.began(waited), e.Time)
+	case own.State == availability.Unknown:
+	case e.Event == Inactive:
+		note(availability.Unknown, e.Time)
+	case e.Event == Unhealthy, e.Event == Unreachable, e.Event == Diverted:
+		note(availability.Down, v.began(e))
+	case e.Event == Healthy, e.Event == Reachable:
+		note(availability.Up, e.Time)
+	}
 }
