@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"murakumo/internal/core/catalog"
@@ -34,6 +35,7 @@ func (c *Core) followMembers(ctx context.Context) error {
 			return nil
 		}
 		view := c.cat.View()
+		own := sync.OnceValue(func() []*catalog.Name { return namesOfSelf(before) })
 		for m := range view.DiffMembers(before) {
 			if _, known := view.Member(m.Owner); !known || m.New.Status == catalog.Removed {
 				c.losses.Delete(m.Owner)
@@ -41,6 +43,9 @@ func (c *Core) followMembers(ctx context.Context) error {
 			// Do not record the loss of a node that was never alive here.
 			if event, ok := events[m.New.Status]; ok && (event == journal.Joined || event == journal.Removed || m.Old.Status == catalog.Alive) {
 				e := journal.Entry{Event: event, Peer: m.Owner}
+				if event == journal.Lost || event == journal.Left {
+					e.Names = sharedWith(m.Owner, own())
+				}
 				if event == journal.Lost {
 					e.Unnoticed = c.gossip.Silence(m.Owner).Seconds()
 					c.losses.Store(m.Owner, time.Now())
@@ -66,6 +71,27 @@ func (c *Core) followMembers(ctx context.Context) error {
 		c.statics.NoteTable(before, view)
 		before = view
 	}
+}
+
+// namesOfSelf returns the names that this host publishes.
+func namesOfSelf(v *catalog.View) (all []*catalog.Name) {
+	for n := range v.Names() {
+		if len(n.Of(v.Self())) > 0 {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// sharedWith returns those of the names that another host publishes, too. Its journal may never say that it was a standby.
+func sharedWith(host catalog.Owner, names []*catalog.Name) (shared []string) {
+	for _, n := range names {
+		if len(n.Of(host)) > 0 {
+			shared = append(shared, n.Name())
+		}
+	}
+	slices.Sort(shared)
+	return shared
 }
 
 // noteReplaced records the last heartbeat of a daemon. If its host is back before anybody misses it, nothing else dates a crash.

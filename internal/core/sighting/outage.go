@@ -50,10 +50,11 @@ func (e Evidence) Outages(subject availability.Subject, since time.Time) (all []
 	for i := range all {
 		o := &all[i]
 		o.Lasts, o.Lane = o.To.Equal(e.Now), lane.Between(o.From, o.To)
-		o.Causes = e.causesOf(*o)
 		for _, l := range e.Logs {
 			o.Witnesses = append(o.Witnesses, l.Host)
 		}
 	}
-	return slices.DeleteFunc(all, func(o Outage) bool { return o.Time(availability.Down) == 0 && o.To.Sub(o.From) < moment })
+	all = slices.DeleteFunc(all, func(o Outage) bool { return o.Time(availability.Down) == 0 && o.To.Sub(o.From) < moment })
+	e.explain(all)
+	return all
 }

@@ -65,6 +65,9 @@ const (
 	Declined    Event = "declined"     // this node is active, and the cloud has failed to move the address here; Error has why
 	ServerEnded Event = "server-ended" // the server of the primary has ended; it has the fields of a Trouble
 
+	// Waiting says that a wait for Cause has lasted for Seconds, and goes on. [Waited] follows at its end.
+	Waiting Event = "waiting"
+
 	// ServerKilled says that the daemon has killed the database server of this node. Why has the reason.
 	ServerKilled Event = "server-killed"
 
@@ -164,6 +167,7 @@ type Entry struct {
 	Faults    problem.Faults    `json:"faults,omitempty"`
 	// Kind and Names are the subjects of a State. Vacant reports that no host serves them. At is the alias at whose
 	// virtual IP listeners listen. Of a drain, Names are the services without one active host that this host has left.
+	// Of [Lost] and [Left], they are the services that Peer shares with this host.
 	Kind   availability.Kind `json:"kind,omitempty"`
 	Names  []string          `json:"names,omitempty"`
 	Vacant bool              `json:"vacant,omitempty"`

@@ -1,0 +1,291 @@
+package sighting
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+)
+
+// This file picks from all that was wrong around an outage the few causes that people should read: what has
+// ended the work of the hosts that served, why no standby took over, and the longest wait.
+
+const (
+	// together is how far apart the beginnings of two signs of one fault can be.
+	together = 3 * time.Second
+	// usualFailover is how long an outage can take before the standbys need an excuse.
+	usualFailover = 10 * time.Second
+	// maxCauses keeps the record of an outage small.
+	maxCauses = 6
+)
+
+// failures are the causes that can begin an outage. Of two signs of one fault, the earlier one in this list says more.
+var failures = []Code{
+	HostRemoved, AliasRemoved, Moved, Drained, Stopped, PowerLost, Crashed, Stalled, LinkDown,
+	ServerCrashed, ServerShutDown, NotChosen, CheckFailed, Silent, Unheard, Diverted, Excluded, LeaseLost,
+	Preempted, LowerRank, Yielded, HookFailed, CloudDeclined, TakeoverFailed, Dying, Withheld, Unserved, PartlyServed,
+}
+
+// ofStandbys has what a cause means for an outage if its host did not serve.
+var ofStandbys = map[Code]Code{
+	Stopped: StandbyStopped, Crashed: StandbyKilled, PowerLost: StandbyKilled,
+	Silent: StandbySilent, Stalled: StandbySilent, LinkDown: StandbySilent,
+	CheckFailed: WaitHealth, WaitOrder: WaitOrder, Meanwhile: Meanwhile,
+}
+
+// explain gives their causes to the outages of one subject, which are in order. Each costs only what was wrong around it.
+func (e Evidence) explain(outages []Outage) {
+	if len(outages) == 0 {
+		return
+	}
+	var near []Sighting[Cause]
+	rest := e.concerning(outages[0].Subject, outages[0].From.Add(-lastSignLag))
+	for i, o := range outages {
+		for len(rest) > 0 && rest[0].From.Before(o.To.Add(lastSignLag)) {
+			near, rest = append(near, rest[0]), rest[1:]
+		}
+		near = slices.DeleteFunc(near, func(c Sighting[Cause]) bool { return c.To.Before(o.From.Add(-lastSignLag)) })
+		outages[i].Causes = inquiry{e, o, e.reconcile(near)}.causes()
+	}
+}
+
+// CausesAt returns the causes that an outage between two times would have.
+func (e Evidence) CausesAt(subject availability.Subject, from, to time.Time) []Sighting[Cause] {
+	outages := []Outage{{Subject: subject, From: from, To: to, Lasts: !to.Before(e.Now)}}
+	e.explain(outages)
+	return outages[0].Causes
+}
+
+// concerning returns the causes of all logs that can concern a subject since a time, by their beginnings.
+func (e Evidence) concerning(subject availability.Subject, since time.Time) (all []Sighting[Cause]) {
+	for _, l := range e.Logs {
+		for i := range l.Causes {
+			c := &l.Causes[i]
+			if (c.Saw.Subject == subject || c.Saw.Subject == availability.Subject{}) && !c.To.Before(since) {
+				all = append(all, *c)
+			}
+		}
+	}
+	slices.SortStableFunc(all, byBeginning)
+	return all
+}
+
+func byBeginning(a, b Sighting[Cause]) int { return a.From.Compare(b.From) }
+
+// inquiry is the search for the causes of one outage.
+type inquiry struct {
+	Evidence
+	outage Outage
+	near   []Sighting[Cause]
+}
+
+// causes returns at least one. The first one has begun the outage.
+func (q inquiry) causes() []Sighting[Cause] {
+	all := q.withReload(q.failures())
+	if len(all) == 0 {
+		all = append(all, q.lastResort())
+	}
+	var obstacles []Sighting[Cause]
+	isStranded := q.isStranded(all)
+	if isStranded {
+		obstacles = q.obstacles(all)
+	}
+	if wait, found := q.longestWait(isStranded, obstacles); found {
+		obstacles = append([]Sighting[Cause]{wait}, obstacles...)
+	}
+	all = append(all[:min(len(all), max(maxCauses-len(obstacles), maxCauses/2))], obstacles...)
+	all = all[:min(len(all), maxCauses)]
+	slices.SortStableFunc(all[1:], byBeginning)
+	for i := range all {
+		c := &all[i].Saw
+		c.Subject, c.Shared = availability.Subject{}, nil
+		if !q.outage.Lasts {
+			c.Remedy = ""
+		}
+	}
+	return all
+}
+
+// failures returns what has ended the work of the hosts that served, or tried to. Each fault is told once.
+func (q inquiry) failures() (all []Sighting[Cause]) {
+	signs := q.selected(func(c Sighting[Cause]) bool {
+		isThen := c.Overlaps(q.outage.From.Add(-moment), latest(q.outage.To, q.outage.From.Add(moment)))
+		return isThen && slices.Contains(failures, c.Saw.Code) && q.hitsClients(c)
+	})
+	slices.SortStableFunc(signs, func(a, b Sighting[Cause]) int {
+		byCode := slices.Index(failures, a.Saw.Code) - slices.Index(failures, b.Saw.Code)
+		return cmp.Or(byCode, len(b.Saw.User)-len(a.Saw.User), byBeginning(a, b))
+	})
+	for _, c := range signs {
+		if !slices.ContainsFunc(all, func(told Sighting[Cause]) bool { return covers(told, c) }) {
+			all = append(all, c)
+		}
+	}
+	slices.SortStableFunc(all, byBeginning)
+	return all
+}
+
+// covers reports whether a cause adds nothing to one that says more: it repeats that, begins with it, or follows from it.
+func covers(told, c Sighting[Cause]) bool {
+	a, b := told.Saw, c.Saw
+	if a.Code == b.Code && a.Problem == b.Problem && (a.Host == b.Host || a.Problem != "" || a.Host == b.Other && a.Other == b.Host) {
+		return true
+	}
+	isFailedTest := b.Problem == string(problem.Unreached.Code) || b.Problem == string(problem.PartlyUnreached.Code)
+	follows := c.From.Sub(told.From).Abs() < together || c.From.After(told.From) && c.From.Before(told.To)
+	return follows && (a.Host == b.Host || isFailedTest)
+}
+
+// hitsClients reports whether the host of a cause had clients when that began, or was about to get them.
+func (q inquiry) hitsClients(c Sighting[Cause]) bool {
+	o, log := q.outage, q.logOf(c.Saw.Host)
+	isOfSubject := c.Saw.Subject == o.Subject
+	switch _, canHitStandby := ofStandbys[c.Saw.Code]; {
+	case isOfSubject && !canHitStandby && c.Saw.Code != Unheard && c.Saw.Code != NotChosen:
+		return true
+	case o.Host.IsValid():
+		return c.Saw.Host == o.Host
+	case isOfSubject && !log.Host.IsValid(): // others record only what happens to an active host
+		return true
+	}
+	if at := latest(c.From, o.From); log.served(o.Subject, at.Add(-together), earliest(at.Add(moment), o.To.Add(-moment))) {
+		return true
+	}
+	// The log of the host that served can be missing, and those of earlier releases do not say it.
+	servedBefore := func(l Log) bool { return l.served(o.Subject, o.From.Add(-moment), o.From) }
+	return q.isCandidate(c.Saw) && c.From.Sub(o.From).Abs() < together && !slices.ContainsFunc(q.Logs, servedBefore)
+}
+
+// isCandidate reports whether the host of a cause has the subject.
+func (q inquiry) isCandidate(c Cause) bool {
+	hasViews := len(q.logOf(c.Host).Of(q.outage.Subject).Views) > 0
+	return c.Subject == q.outage.Subject || hasViews || q.outage.Kind == availability.Service && slices.Contains(c.Shared, q.outage.Name)
+}
+
+// withReload adds that the settings of the subject had just been changed on the host that failed first.
+func (q inquiry) withReload(all []Sighting[Cause]) []Sighting[Cause] {
+	for _, c := range slices.Backward(q.near) {
+		isReload := c.Saw.Code == Changed || c.Saw.Code == CheckChanged
+		if !isReload || !c.Overlaps(q.outage.From, q.outage.From.Add(together)) || len(all) > 0 && all[0].Saw.Host != c.Saw.Host {
+			continue
+		}
+		if len(all) > 0 && all[0].Saw.Code == CheckFailed && c.Saw.Code == CheckChanged {
+			all[0].Saw.Code, all[0].Saw.Keys = CheckChanged, c.Saw.Keys
+			return all
+		}
+		c.Saw.Code = Changed
+		return append(all, c)
+	}
+	return all
+}
+
+// lastResort returns the cause of an outage without a failure.
+func (q inquiry) lastResort() Sighting[Cause] {
+	for _, code := range []Code{Unknown, Free} {
+		for _, c := range q.near {
+			if c.Saw.Code == code && c.Overlaps(q.outage.From.Add(-together), q.outage.To.Add(moment)) {
+				return c
+			}
+		}
+	}
+	return Sighting[Cause]{Saw: Cause{Code: Unknown}, From: q.outage.From, To: q.outage.From}
+}
+
+// isStranded reports whether a standby was wanted, and none took over in the usual time. A problem causes no failover.
+func (q inquiry) isStranded(failed []Sighting[Cause]) bool {
+	o := q.outage
+	wantsFailover := func(c Sighting[Cause]) bool { return c.Saw.Code != Unserved && c.Saw.Code != PartlyServed }
+	if o.Kind != availability.Service || !slices.ContainsFunc(failed, wantsFailover) {
+		return false
+	}
+	return o.Lasts || o.To.Sub(o.From) > usualFailover || q.servesNext(failed[0].Saw.Host)
+}
+
+func (q inquiry) servesNext(host netip.Addr) bool {
+	return q.logOf(host).served(q.outage.Subject, q.outage.To, q.outage.To.Add(moment))
+}
+
+// obstacles returns for each standby what kept it from serving halfway through the outage. At both ends, things change.
+func (q inquiry) obstacles(failed []Sighting[Cause]) (all []Sighting[Cause]) {
+	o := q.outage
+	middle := o.From.Add(o.To.Sub(o.From) / 2)
+	found := q.selected(func(c Sighting[Cause]) bool {
+		row, _ := problem.Lookup(problem.Code(c.Saw.Problem))
+		stopsNobody := c.Saw.Code == Meanwhile && row.Effect != problem.Stops && row.Effect != problem.Blocks
+		return ofStandbys[c.Saw.Code] != "" && !stopsNobody && c.Overlaps(middle, middle) && q.isCandidate(c.Saw)
+	})
+	isVague := func(c Sighting[Cause]) bool { return c.Saw.Code == Meanwhile }
+	for _, c := range slices.Concat(slices.DeleteFunc(slices.Clone(found), isVague), found) {
+		isTold := func(d Sighting[Cause]) bool {
+			return d.Saw.Host == c.Saw.Host || isVague(c) && d.Saw.Problem == c.Saw.Problem
+		}
+		if !slices.ContainsFunc(failed, isTold) && !slices.ContainsFunc(all, isTold) {
+			c.Saw.Code = ofStandbys[c.Saw.Code]
+			all = append(all, q.within(c))
+		}
+	}
+	return all
+}
+
+// longestWait returns what has delayed the next host most, or any host if the outage is stranded. Equal waits are added up.
+func (q inquiry) longestWait(isStranded bool, obstacles []Sighting[Cause]) (longest Sighting[Cause], found bool) {
+	type key struct {
+		code Code
+		host netip.Addr
+	}
+	sums := map[key]Sighting[Cause]{}
+	isNextKnown := slices.ContainsFunc(q.Logs, func(l Log) bool { return q.servesNext(l.Host) })
+	for _, c := range q.near {
+		if c = q.within(c); !c.Saw.IsWait() || c.Length() <= 0 {
+			continue
+		}
+		isHindered := slices.ContainsFunc(obstacles, func(d Sighting[Cause]) bool { return d.Saw.Host == c.Saw.Host })
+		isHold := c.Saw.Code == WaitOrder && c.Saw.User != ""
+		if isHold || isHindered || !isStranded && isNextKnown && !q.servesNext(c.Saw.Host) {
+			continue
+		}
+		k := key{c.Saw.Code, c.Saw.Host}
+		if before, isKnown := sums[k]; isKnown {
+			c.From, c.To = before.From, before.To.Add(c.Length())
+		}
+		if sums[k] = c; c.Length() >= max(moment, longest.Length()) {
+			longest, found = c, true
+		}
+	}
+	return q.detailed(longest), found
+}
+
+// detailed adds to a wait what other causes say about the thing that it was for.
+func (q inquiry) detailed(wait Sighting[Cause]) Sighting[Cause] {
+	w := &wait.Saw
+	for _, c := range q.selected(func(c Sighting[Cause]) bool { return c.Overlaps(wait.From, wait.To) }) {
+		switch {
+		case w.Code == WaitLease && c.Saw.Host == w.Host && c.Saw.Problem == string(problem.NoVoters.Code):
+			w.Peers = c.Saw.Peers
+		case w.Code == WaitRelease && c.Saw.Host == w.Other && c.Saw.Code == WaitHook && c.Length() > wait.Length()/2:
+			w.Code, w.Detail = WaitHook, c.Saw.Detail
+		case w.Code == WaitData && c.Saw.Host == w.Other && c.Saw.Code == CheckFailed,
+			w.Code == WaitHealth && c.Saw.Host == w.Host && c.Saw.Code == CheckFailed:
+			w.Detail = c.Saw.Detail
+		}
+	}
+	return wait
+}
+
+// within returns the part of a cause that lies in the outage. Its length is negative if there is none.
+func (q inquiry) within(c Sighting[Cause]) Sighting[Cause] {
+	c.From, c.To = latest(c.From, q.outage.From), earliest(c.To, q.outage.To)
+	return c
+}
+
+func (q inquiry) selected(is func(Sighting[Cause]) bool) (all []Sighting[Cause]) {
+	for _, c := range q.near {
+		if is(c) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
