@@ -18,21 +18,57 @@ func (c Cause) isAway() bool {
 	return slices.Contains([]Code{HostRemoved, Stopped, PowerLost, Crashed, Stalled, LinkDown}, c.Code)
 }
 
-// reconcile returns causes in which the own account of a host replaces what others have missed.
-func (e Evidence) reconcile(near []Sighting[Cause]) (all []Sighting[Cause]) {
-	for _, c := range near {
-		switch c.Saw.Code {
-		case Crashed, PowerLost:
-			c.From = lastHeard(c, near)
-		case Silent:
-			if slices.ContainsFunc(near, func(own Sighting[Cause]) bool { return explainsSilence(own, c) }) {
-				continue
+// Causes returns what was wrong since a time, also if it has harmed no client, by the beginnings.
+func (e Evidence) Causes(since time.Time) (all []Sighting[Cause]) {
+	var absences []Sighting[Cause]
+	for _, l := range e.Logs {
+		for _, c := range l.Causes {
+			switch {
+			case c.To.Before(since):
+			case c.Saw.isAway() || c.Saw.Code == Silent:
+				absences = append(absences, c)
+			case c.Saw.Code == Yielded:
+				all = append(append(all, c), e.bothActive(c)...)
+			default:
+				all = append(all, c)
 			}
-			c.Saw = e.judgeSilence(c)
 		}
-		all = append(all, c)
 	}
+	slices.SortStableFunc(absences, byBeginning)
+	around := sweep{rest: absences}
+	for _, c := range absences {
+		if c, stays := e.reconcile(c, around.advance(c.From, c.From)); stays {
+			all = append(all, c)
+		}
+	}
+	slices.SortStableFunc(all, byBeginning)
 	return all
+}
+
+// sweep goes once through causes that are in the order of their beginnings.
+type sweep struct{ near, rest []Sighting[Cause] }
+
+// advance returns the causes around a span. The next one must not be earlier.
+func (s *sweep) advance(from, to time.Time) []Sighting[Cause] {
+	for len(s.rest) > 0 && s.rest[0].From.Before(to.Add(lastSignLag)) {
+		s.near, s.rest = append(s.near, s.rest[0]), s.rest[1:]
+	}
+	s.near = slices.DeleteFunc(s.near, func(c Sighting[Cause]) bool { return c.To.Before(from.Add(-lastSignLag)) })
+	return s.near
+}
+
+// reconcile corrects a cause by those around it. The own account of a host replaces what others have missed.
+func (e Evidence) reconcile(c Sighting[Cause], near []Sighting[Cause]) (_ Sighting[Cause], stays bool) {
+	switch c.Saw.Code {
+	case Crashed, PowerLost:
+		c.From = lastHeard(c, near)
+	case Silent:
+		if slices.ContainsFunc(near, func(own Sighting[Cause]) bool { return explainsSilence(own, c) }) {
+			return c, false
+		}
+		c.Saw = e.judgeSilence(c)
+	}
+	return c, true
 }
 
 // lastHeard dates a crash. Its own log has only the last sign of life on its disk.
@@ -75,8 +111,29 @@ func (e Evidence) logOf(host netip.Addr) Log {
 
 // served reports whether the log of a host has it in service at some time between two others.
 func (l Log) served(subject availability.Subject, from, to time.Time) bool {
-	serves := func(s Sighting[Claim]) bool {
-		return s.Saw.Weight == FirstHand && (s.Saw.State == availability.Up || s.Saw.State == availability.Degraded)
-	}
 	return slices.ContainsFunc(l.Of(subject).Views.Between(from, to), serves)
+}
+
+func serves(s Sighting[Claim]) bool {
+	return s.Saw.Weight == FirstHand && (s.Saw.State == availability.Up || s.Saw.State == availability.Degraded)
+}
+
+// bothActive returns the time for which two hosts had served when one of them yielded, if the logs of both have that.
+func (e Evidence) bothActive(yielded Sighting[Cause]) []Sighting[Cause] {
+	both := Sighting[Cause]{Saw: yielded.Saw, To: yielded.To}
+	both.Saw.Code = BothActive
+	for _, host := range []netip.Addr{both.Saw.Host, both.Saw.Other} {
+		views, since := e.logOf(host).Of(both.Saw.Subject).Views, both.To
+		for i := min(views.firstEndingAfter(both.To.Add(-moment)), len(views)-1); i >= 0 && serves(views[i]); i-- {
+			if views[i].To.Before(since.Add(-moment)) {
+				break
+			}
+			since = views[i].From
+		}
+		both.From = latest(both.From, since)
+	}
+	if both.Length() < moment {
+		return nil
+	}
+	return []Sighting[Cause]{both}
 }

@@ -26,10 +26,9 @@ type Course struct {
 
 // Past returns what is known since a time.
 func (e Evidence) Past(since time.Time) Past {
-	p := Past{Since: since, Now: e.Now}
+	p := Past{Since: since, Now: e.Now, Causes: e.Causes(since)}
 	first := map[availability.Subject]time.Time{}
 	for _, l := range e.Logs {
-		p.Causes = append(p.Causes, l.Causes...)
 		for _, s := range l.Subjects {
 			if at, isKnown := first[s.Subject]; len(s.Views) > 0 && (!isKnown || s.Views[0].From.Before(at)) {
 				first[s.Subject] = s.Views[0].From
@@ -41,6 +40,5 @@ func (e Evidence) Past(since time.Time) Past {
 		p.Subjects = append(p.Subjects, Course{subject, e.Lane(subject, at), e.Outages(subject, at)})
 	}
 	slices.SortFunc(p.Subjects, func(a, b Course) int { return a.Compare(b.Subject) })
-	slices.SortStableFunc(p.Causes, func(a, b Sighting[Cause]) int { return a.From.Compare(b.From) })
 	return p
 }

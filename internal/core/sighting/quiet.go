@@ -41,14 +41,15 @@ func (e Evidence) explain(outages []Outage) {
 	if len(outages) == 0 {
 		return
 	}
-	var near []Sighting[Cause]
-	rest := e.concerning(outages[0].Subject, outages[0].From.Add(-lastSignLag))
+	around := sweep{rest: e.concerning(outages[0].Subject, outages[0].From.Add(-lastSignLag))}
 	for i, o := range outages {
-		for len(rest) > 0 && rest[0].From.Before(o.To.Add(lastSignLag)) {
-			near, rest = append(near, rest[0]), rest[1:]
+		q, near := inquiry{Evidence: e, outage: o}, around.advance(o.From, o.To)
+		for _, c := range near {
+			if c, stays := e.reconcile(c, near); stays {
+				q.near = append(q.near, c)
+			}
 		}
-		near = slices.DeleteFunc(near, func(c Sighting[Cause]) bool { return c.To.Before(o.From.Add(-lastSignLag)) })
-		outages[i].Causes = inquiry{e, o, e.reconcile(near)}.causes()
+		outages[i].Causes = q.causes()
 	}
 }
 
@@ -116,8 +117,7 @@ func (q inquiry) failures() (all []Sighting[Cause]) {
 		return isThen && slices.Contains(failures, c.Saw.Code) && q.hitsClients(c)
 	})
 	slices.SortStableFunc(signs, func(a, b Sighting[Cause]) int {
-		byCode := slices.Index(failures, a.Saw.Code) - slices.Index(failures, b.Saw.Code)
-		return cmp.Or(byCode, len(b.Saw.User)-len(a.Saw.User), byBeginning(a, b))
+		return cmp.Or(a.Saw.vagueness()-b.Saw.vagueness(), len(b.Saw.User)-len(a.Saw.User), byBeginning(a, b))
 	})
 	for _, c := range signs {
 		if !slices.ContainsFunc(all, func(told Sighting[Cause]) bool { return covers(told, c) }) {
@@ -128,15 +128,29 @@ func (q inquiry) failures() (all []Sighting[Cause]) {
 	return all
 }
 
+// vagueness orders the signs of one fault. A failed test says least, above all if only its tester has recorded it.
+func (c Cause) vagueness() int {
+	switch {
+	case !c.isFailedTest():
+		return slices.Index(failures, c.Code)
+	case c.Other.IsValid():
+		return len(failures) + 1
+	}
+	return len(failures)
+}
+
+func (c Cause) isFailedTest() bool {
+	return c.Problem == string(problem.Unreached.Code) || c.Problem == string(problem.PartlyUnreached.Code)
+}
+
 // covers reports whether a cause adds nothing to one that says more: it repeats that, begins with it, or follows from it.
 func covers(told, c Sighting[Cause]) bool {
 	a, b := told.Saw, c.Saw
 	if a.Code == b.Code && a.Problem == b.Problem && (a.Host == b.Host || a.Problem != "" || a.Host == b.Other && a.Other == b.Host) {
 		return true
 	}
-	isFailedTest := b.Problem == string(problem.Unreached.Code) || b.Problem == string(problem.PartlyUnreached.Code)
 	follows := c.From.Sub(told.From).Abs() < together || c.From.After(told.From) && c.From.Before(told.To)
-	return follows && (a.Host == b.Host || isFailedTest)
+	return follows && (a.Host == b.Host || b.isFailedTest())
 }
 
 // hitsClients reports whether the host of a cause had clients when that began, or was about to get them.
@@ -194,10 +208,10 @@ func (q inquiry) lastResort() Sighting[Cause] {
 	return Sighting[Cause]{Saw: Cause{Code: Unknown}, From: q.outage.From, To: q.outage.From}
 }
 
-// isStranded reports whether a standby was wanted, and none took over in the usual time. A problem causes no failover.
+// isStranded reports whether a standby was wanted, and none took over in the usual time. A failed test causes no failover.
 func (q inquiry) isStranded(failed []Sighting[Cause]) bool {
 	o := q.outage
-	wantsFailover := func(c Sighting[Cause]) bool { return c.Saw.Code != Unserved && c.Saw.Code != PartlyServed }
+	wantsFailover := func(c Sighting[Cause]) bool { return !c.Saw.isFailedTest() }
 	if o.Kind != availability.Service || !slices.ContainsFunc(failed, wantsFailover) {
 		return false
 	}

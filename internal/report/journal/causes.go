@@ -248,10 +248,14 @@ func (c *causes) readProblem(e Entry) {
 		ended := c.of(e, sighting.Code(e.Cause.Code), e.Arguments["detail"])
 		ended.Product = e.Arguments["product"]
 		c.add(ended, e, 0)
-	case Tested:
+	case Tried, Tested:
 		what.Code, what.Problem = harms[e.Status], string(problem.Unreached.Code)
 		what.Host, what.Other, what.Detail = e.Peer, c.host, e.Error
-		c.set(e.slot(ofTest), what, e.Time.Add(-duration(e.Unnoticed)))
+		for _, name := range append(slices.Clip(e.Names), e.Alias) { // 0.11 has an entry for each alias
+			if what.Subject = availability.OfService(name); name != "" {
+				c.set(slot{name: ofTest, subject: what.Subject}, what, e.Time.Add(-duration(e.Unnoticed)))
+			}
+		}
 	case State:
 		if what.Code = harms[e.Status]; row.Clients == problem.Harmless {
 			what.Code = ""
