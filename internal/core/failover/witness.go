@@ -37,7 +37,8 @@ func (d *DutyDriver) testify(rule DutyRule, before, next DutyState, at Situation
 		return
 	}
 	d.Witness.Reach(at.Unreachable, at.UnreachableSince)
-	if late := lateBy(time.Now(), before.Wake); !before.Wake.IsZero() && late > rule.TakeoverAfter/2 {
+	// A step of the wall clock is no stall. The journal notes a suspension, by the clock of the boot.
+	if late := time.Since(before.Wake); !before.Wake.IsZero() && late > rule.TakeoverAfter/2 {
 		d.Witness.Stalled(late)
 	}
 }

@@ -14,6 +14,7 @@ type Cursor struct {
 // reports that they replace all that the reader has.
 func (j *Journal) After(c Cursor, n int) (entries []Entry, next Cursor, whole bool) {
 	j.mu.Lock()
+	j.noteStep()
 	next, topics := Cursor{j.edition, j.next}, j.about("")
 	j.mu.Unlock()
 	var news []line
@@ -26,7 +27,7 @@ func (j *Journal) After(c Cursor, n int) (entries []Entry, next Cursor, whole bo
 		}
 	}
 	if c.Edition != next.Edition || len(news) > n || int64(len(news)) != next.Next-c.Next {
-		return latest(topics, n), next, true
+		return j.decode(latest(topics, n)), next, true
 	}
-	return decode(inOrder(news)), next, false
+	return j.decode(inOrder(news)), next, false
 }

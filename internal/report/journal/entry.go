@@ -25,6 +25,9 @@ const (
 	Reloaded  Event = "reloaded"  // it read its configuration again; Keys has the changes, or Error the reason why there are none
 	Commanded Event = "commanded" // User gave a command; Why has what it changed, or what it tried and Error why that failed
 
+	// ClockSet says that the wall clock was set forward by Seconds, or back if they are negative.
+	ClockSet Event = "clock-set"
+
 	// Unpublished says that a source of static names has lost some. Note is the source, and Why has the names.
 	Unpublished Event = "unpublished"
 
@@ -100,7 +103,7 @@ const (
 	// Unchecked is the reason of Healthy if the failing check was removed. Error is its last one.
 	Unchecked = "unchecked"
 
-	// WallClock is the reason of Unseen if only that clock has the time: the machine was suspended, or the clock was set.
+	// WallClock was the reason of Unseen in earlier releases, if the machine was suspended or its clock was set.
 	WallClock = "wall-clock"
 
 	// What is wrong with the node or with an alias there for a while. The code of Cause is a row of package problem; see [Entry.Problem].
@@ -124,6 +127,7 @@ type Entry struct {
 	Event Event      `json:"event"`
 	Alias string     `json:"alias,omitempty"`
 	Peer  netip.Addr `json:"peer,omitzero"`
+	Stamp
 	// Why is the reason in words, Cause for programs. Reason is the word that hooks get as MURAKUMO_REASON, and
 	// Transition the number that they get as MURAKUMO_TRANSITION. Of a command, Reason is its kind: drain, move, freeze or pause,
 	// end-drain and so on, [Delete] or [Remove]. Seconds is how long it lasts; 0: until an operator ends it.

@@ -15,9 +15,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -26,12 +24,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/lib/wake"
 )
 
 const (
@@ -39,12 +35,8 @@ const (
 	// rewritten with these entries when it has reached twice that size.
 	maxBytes = 2 << 20
 	maxFile  = 2 * maxBytes
-	// retryAfter is the time between two attempts to write while the disk refuses.
-	retryAfter = 30 * time.Second
 	// AliveEvery is how often the file gets the present time as that of its last change. So the next run knows when this one ended.
 	AliveEvery = 10 * time.Second
-	// patience is how long the end of Run waits for the disk.
-	patience = 2 * time.Second
 )
 
 // Options are what a Journal needs.
@@ -60,7 +52,8 @@ type Options struct {
 // Journal is the journal of this node. Many goroutines may use it.
 type Journal struct {
 	opts   Options
-	wake   wake.Signal // for the writer
+	file   *file
+	clock  clock
 	raised problem.Set
 
 	mu     sync.Mutex // guards what follows; not held during disk access
@@ -69,10 +62,9 @@ type Journal struct {
 	next   int64 // the number of the next line
 	// edition is that of [Cursor].
 	edition uint64
-	// pending has the lines that are not in the file yet. If stale, the whole file has to be
-	// written.
-	pending []byte
-	stale   bool
+	// earlier has the boots of the entries that came with a stamp. booted is that of this boot as of the latest [ClockSet].
+	earlier boots
+	booted  time.Time
 	pulse   pulse
 
 	followers map[*func(Entry)]struct{}
@@ -93,27 +85,27 @@ func lineOf(number int64, text []byte, e Entry) line {
 
 // New returns an empty journal. Run reads the entries of earlier runs.
 func New(o Options) *Journal {
-	if o.Append == nil {
-		o.Append = appendFile
-	}
-	return &Journal{opts: o, wake: wake.New(), topics: map[string][]line{}, edition: rand.Uint64() | 1}
+	j := &Journal{opts: o, topics: map[string][]line{}, earlier: boots{}, edition: rand.Uint64() | 1}
+	j.file = newFile(o, maxFile, j.content)
+	return j
 }
 
 // Add adds an entry. It gets the present time if it has none. Add never waits.
 func (j *Journal) Add(e Entry) {
-	now := time.Now()
 	if e.Time.IsZero() {
-		e.Time = now
+		e.Time = time.Now()
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.noteStandstill(now) // each entry is a sign of life
+	j.noteStandstill(j.clock.steady()) // each entry is a sign of life
+	j.earlier.learn(e)
 	j.add(e)
 }
 
 // add adds an entry that has its time. Callers hold mu.
 func (j *Journal) add(e Entry) {
 	e.normalize()
+	j.stamp(&e)
 	text, err := json.Marshal(stored{format, e})
 	if err != nil {
 		return // a year above 9999
@@ -124,13 +116,7 @@ func (j *Journal) add(e Entry) {
 	for f := range j.followers {
 		(*f)(e)
 	}
-	if j.opts.Path == "" {
-		return
-	}
-	if j.pending = append(j.pending, text...); len(j.pending) > maxBytes {
-		j.pending, j.stale = nil, true
-	}
-	j.wake.Set()
+	j.file.add(text)
 }
 
 // normalize rounds the time and shortens the texts, as the journal stores them.
@@ -170,7 +156,7 @@ func (j *Journal) Past(alias string, n int) []Entry {
 	j.mu.Lock()
 	topics := j.about(alias)
 	j.mu.Unlock()
-	return latest(topics, n)
+	return j.decode(latest(topics, n))
 }
 
 // Unwritten filters and normalizes entries that are not in the journal, so that they fit the result of [Journal.Past].
@@ -190,8 +176,8 @@ func (j *Journal) about(alias string) map[string][]line {
 	return topics
 }
 
-// latest shortens topics until they have n lines at most, and returns their entries.
-func latest(topics map[string][]line, n int) []Entry {
+// latest shortens topics until they have n lines at most, and returns those.
+func latest(topics map[string][]line, n int) []line {
 	left := 0
 	for _, lines := range topics {
 		left += len(lines)
@@ -200,7 +186,7 @@ func latest(topics map[string][]line, n int) []Entry {
 		count, _ := shorten(topics)
 		left -= count
 	}
-	return decode(inOrder(slices.Concat(slices.Collect(maps.Values(topics))...)))
+	return inOrder(slices.Concat(slices.Collect(maps.Values(topics))...))
 }
 
 // isAbout reports whether the entries of a topic belong to the story of an alias; "" is every one.
@@ -211,7 +197,7 @@ func isAbout(topic, alias string) bool {
 // Entries returns the entries about an alias and those about nodes, the oldest first. Without an
 // alias, it returns all.
 func (j *Journal) Entries(alias string) []Entry {
-	return decode(j.lines(func(topic string) bool { return isAbout(topic, alias) }))
+	return j.decode(j.lines(func(topic string) bool { return isAbout(topic, alias) }))
 }
 
 // Recent returns the latest n entries other than [State], [Missed] and glitches, the oldest first. Before them comes the latest takeover of each other alias: a page
@@ -241,7 +227,7 @@ func (j *Journal) Recent(n int) []Entry {
 	if len(older)+len(recent) < total {
 		recent[0] = recent[0].marked(cut)
 	}
-	return decode(append(inOrder(older), recent...))
+	return j.decode(append(inOrder(older), recent...))
 }
 
 // withoutEarlierErrors returns the lines of a topic with only the latest [StillUnhealthy]. One that marks a gap stays.
@@ -257,14 +243,21 @@ func withoutEarlierErrors(lines []line) []line {
 	return lines
 }
 
-func decode(lines []line) []Entry {
+// decode returns the entries of lines, at the times of the present wall clock.
+func (j *Journal) decode(lines []line) []Entry {
 	entries := make([]Entry, 0, len(lines))
 	for _, l := range lines {
 		if e, known, _ := parse(l.text); known {
 			entries = append(entries, e)
 		}
 	}
-	return entries
+	j.mu.Lock()
+	all := maps.Clone(j.earlier)
+	j.mu.Unlock()
+	if boot, booted := j.clock.read(); boot != "" {
+		all[boot] = booted
+	}
+	return all.place(entries)
 }
 
 func (j *Journal) lines(wanted func(topic string) bool) []line {
@@ -294,23 +287,7 @@ func every(string) bool { return true }
 // Run reads the entries of earlier runs, and then writes new ones and notes standstills until ctx is done. It returns
 // nil, after the last entry is on the disk or the disk took too long. It may be called once.
 func (j *Journal) Run(ctx context.Context) error {
-	if j.opts.Path == "" {
-		j.watch(ctx)
-		return nil
-	}
-	written := make(chan struct{})
-	go func() { // a disk can hang for ever, so this goroutine may outlive Run
-		defer close(written)
-		j.write(ctx)
-	}()
-	j.watch(ctx)
-	limit := time.NewTimer(patience)
-	defer limit.Stop()
-	select {
-	case <-written:
-	case <-limit.C:
-		j.opts.Log.Warn("the disk is too slow: the journal lacks its last entries", "path", j.opts.Path)
-	}
+	j.file.beside(func() { j.write(ctx) }, func() { j.watch(ctx) })
 	return nil
 }
 
@@ -318,16 +295,14 @@ func (j *Journal) Run(ctx context.Context) error {
 func (j *Journal) Problems() []problem.Problem { return j.raised.Problems() }
 
 func (j *Journal) write(ctx context.Context) {
-	size := j.load()
+	j.load()
 	failing := false
 	recorded := 0 // how many standstills the file has
 	alive := time.NewTicker(AliveEvery)
 	defer alive.Stop()
-	for {
-		// What was added before the end is written, too.
-		ended := ctx.Err() != nil
-		noted := j.standstills(time.Now())
-		err := j.flush(&size)
+	write := func() error {
+		noted := j.standstills()
+		err := j.file.flush()
 		if err == nil {
 			recorded = noted
 		}
@@ -337,46 +312,31 @@ func (j *Journal) write(ctx context.Context) {
 		}
 		failing = err != nil
 		j.raised.Report(failing, problem.WorkingDir.With(problem.Detail{Detail: fmt.Sprint(err)}))
-		if ended {
-			return
-		}
-		var retry <-chan time.Time
-		if failing {
-			retry = time.After(retryAfter)
-		}
-		select {
-		case <-j.wake:
-		case <-alive.C:
-			if now := time.Now(); j.standstills(now) == recorded { // otherwise the sign would hide one
-				_ = os.Chtimes(j.opts.Path, time.Time{}, now) // the next write reports a broken disk
-			}
-		case <-retry:
-		case <-ctx.Done():
-		}
+		return err
 	}
+	j.file.follow(ctx, write, alive.C, func() {
+		if now := time.Now(); j.standstills() == recorded { // otherwise the sign would hide one
+			_ = os.Chtimes(j.opts.Path, time.Time{}, now) // the next write reports a broken disk
+		}
+	})
 }
 
-// load reads the file and returns its size.
-func (j *Journal) load() (size int) {
+// load reads the file.
+func (j *Journal) load() {
 	var seen time.Time
 	if file, err := os.Stat(j.opts.Path); err == nil {
 		seen = file.ModTime()
 	}
-	text, err := os.ReadFile(j.opts.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		j.opts.Log.Warn("cannot read the journal of earlier runs; starting a new one", "path", j.opts.Path, "error", err)
-	}
-	lines := bytes.SplitAfter(text, []byte("\n"))
+	lines := j.file.read()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	// After a power failure the last line can be incomplete.
-	j.stale = j.stale || len(lines[len(lines)-1]) > 0 || err != nil
 	earlier := Journal{topics: map[string][]line{}}
 	var last Entry
 	signs := false
 	for i, text := range lines {
 		if e, _, err := parse(text); err == nil {
 			earlier.keep(e.topic(), lineOf(int64(i-len(lines)), text, e))
+			j.earlier.learn(e)
 			if last = e; e.Event == Started {
 				signs = e.Signs
 			}
@@ -384,10 +344,13 @@ func (j *Journal) load() (size int) {
 	}
 	// An earlier release only changed the file with an entry.
 	if e := (Entry{Time: seen.UTC().Truncate(time.Millisecond), Event: Alive}); last.Event != "" && last.Event != Stopped && (signs || seen.Sub(last.Time) > AliveEvery/2) {
+		if last.Boot != "" {
+			e.Stamp = Stamp{Boot: last.Boot, Uptime: (last.uptime() + e.Time.Sub(last.Time)).Seconds()}
+		}
 		if text, err := json.Marshal(stored{format, e}); err == nil {
 			text = append(text, '\n')
 			earlier.keep(e.topic(), lineOf(-1, text, e)) // after all others: the last line is empty or incomplete
-			j.pending = append(slices.Clone(text), j.pending...)
+			j.file.prepend(text)
 		}
 	}
 	j.edition += 2 // it stays odd, so it is never that of the zero cursor
@@ -398,57 +361,23 @@ func (j *Journal) load() (size int) {
 			j.keep(topic, l)
 		}
 	}
-	return len(text)
 }
 
-// flush writes what is not in the file yet.
-func (j *Journal) flush(size *int) error {
-	j.mu.Lock()
-	pending, stale := j.pending, j.stale || *size+len(j.pending) > maxFile
-	j.pending, j.stale = nil, false
-	j.mu.Unlock()
-	var err error
-	switch {
-	case !stale && len(pending) == 0:
-		return nil
-	case !stale:
-		if err = j.opts.Append(j.opts.Path, pending); err == nil {
-			*size += len(pending)
-			return nil
-		}
-		// Perhaps the file or its folder is gone.
-	}
+// content returns all lines, for the file.
+func (j *Journal) content() (all []byte) {
 	j.mu.Lock()
 	lines := j.collect(every)
-	j.pending, j.stale = nil, false // they are among the lines
+	j.file.restart()
 	j.mu.Unlock()
-	var all []byte
 	for _, l := range inOrder(lines) {
 		all = append(all, l.text...)
 	}
-	if err = j.opts.Replace(j.opts.Path, all); err != nil {
-		j.mu.Lock()
-		j.stale = true
-		j.mu.Unlock()
-		return err
-	}
-	*size = len(all)
-	return nil
+	return all
 }
 
 // PathIn returns the path of the journal below a working-dir.
 func PathIn(workingDir string) string {
 	return filepath.Join(workingDir, "lib", "murakumo", "journal.jsonl")
-}
-
-// appendFile adds to a file and returns when that is durable.
-func appendFile(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY|syscall.O_NOFOLLOW, 0)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // Read returns the entries of a file, the oldest first. It needs no daemon.
@@ -458,10 +387,12 @@ func Read(path string) ([]Entry, error) {
 		return nil, fmt.Errorf("read the journal: %w", err)
 	}
 	var all []Entry
+	boots := boots{}
 	for line := range bytes.Lines(text) {
 		if e, known, _ := parse(line); known {
 			all = append(all, e)
+			boots.learn(e)
 		}
 	}
-	return all, nil
+	return boots.place(all), nil
 }

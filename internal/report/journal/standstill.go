@@ -8,6 +8,7 @@ import (
 
 // This file notes when the daemon stood still. One that wakes is often killed at once, by the watchdog of
 // systemd. So whatever shows that it is alive again, an entry or the time of the file, comes after that note.
+// All times are those of [clock.steady]: a suspension is a standstill, and a step of the wall clock is not.
 
 const (
 	// pulseEvery is how often the daemon tests that it runs.
@@ -32,7 +33,7 @@ type pulse struct {
 // isOverdue reports whether the daemon has stood still, if it has given no sign of life for a while until now.
 func (p pulse) isOverdue(now time.Time) bool {
 	missesTimer := !p.due.IsZero() && now.Sub(p.due) > timerSlack && now.Sub(p.last) > standstill
-	return !p.last.IsZero() && (missesTimer || between(p.last, now) > pulseEvery+standstill)
+	return !p.last.IsZero() && (missesTimer || now.Sub(p.last) > pulseEvery+standstill)
 }
 
 // Expect notes that the daemon runs, and that a timer will wake it at a time; zero: none will. A part that
@@ -40,7 +41,10 @@ func (p pulse) isOverdue(now time.Time) bool {
 func (j *Journal) Expect(due time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	now := time.Now()
+	now := j.clock.steady()
+	if !due.IsZero() {
+		due = now.Add(time.Until(due))
+	}
 	if j.noteStandstill(now); !j.pulse.last.IsZero() {
 		j.pulse.last, j.pulse.due = now, due
 	}
@@ -62,7 +66,7 @@ func (j *Journal) watch(ctx context.Context) {
 		}
 	}
 	for {
-		if resumed := j.beat(time.Now()); resumed {
+		if resumed := j.beat(j.clock.steady()); resumed {
 			j.noteStarving(j.starvesUntil(wait))
 		}
 		if !wait(pulseEvery) {
@@ -76,50 +80,41 @@ func (j *Journal) beat(now time.Time) (resumed bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.noteStandstill(now)
+	j.noteStep()
 	j.pulse.last = now
 	return !j.pulse.resumed.IsZero()
 }
 
 // standstills returns how many there were until now.
-func (j *Journal) standstills(now time.Time) int {
+func (j *Journal) standstills() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.noteStandstill(now)
+	j.noteStandstill(j.clock.steady())
 	return j.pulse.standstills
 }
 
-// noteStandstill adds an entry if the pulse is overdue. Only the wall clock has the time in which a machine
-// was suspended. Callers hold mu.
+// noteStandstill adds an entry if the pulse is overdue. Callers hold mu.
 func (j *Journal) noteStandstill(now time.Time) {
 	p := &j.pulse
 	if !p.isOverdue(now) {
 		return
 	}
-	e := Entry{Time: now, Event: Unseen, Seconds: between(cmp.Or(p.resumed, p.last), now).Seconds()}
-	if byTimers := p.last.Add(now.Sub(p.last)); !p.isOverdue(byTimers) {
-		e.Reason = WallClock
-	}
-	j.add(e)
-	isLong := !p.resumed.IsZero() || between(p.last, now) > pulseEvery // then watch wakes now, too
+	j.add(Entry{Time: time.Now(), Event: Unseen, Seconds: now.Sub(cmp.Or(p.resumed, p.last)).Seconds()})
+	isLong := !p.resumed.IsZero() || now.Sub(p.last) > pulseEvery // then watch wakes now, too
 	if *p = (pulse{last: now, standstills: p.standstills + 1}); isLong {
 		p.resumed = now
 	}
 }
 
-// between returns the time that has passed by the clock which shows more.
-func between(from, to time.Time) time.Duration {
-	return max(to.Sub(from), to.Round(0).Sub(from.Round(0)))
-}
-
 // starvesUntil waits until the daemon has run without a break for a second, or maxStarving at most. It
 // returns when it was last late; zero: it never was.
 func (j *Journal) starvesUntil(wait func(time.Duration) (goesOn bool)) (lastLate time.Time) {
-	began := time.Now()
-	for woke := began; time.Since(cmp.Or(lastLate, began)) < time.Second && time.Since(began) < maxStarving; {
+	began := j.clock.steady()
+	for woke := began; woke.Sub(cmp.Or(lastLate, began)) < time.Second && woke.Sub(began) < maxStarving; {
 		if !wait(starvedStep) {
 			break
 		}
-		now := time.Now()
+		now := j.clock.steady()
 		if j.beat(now); now.Sub(woke) > 2*starvedStep {
 			lastLate = now
 		}
@@ -133,7 +128,7 @@ func (j *Journal) noteStarving(until time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if until.After(j.pulse.resumed) {
-		j.add(Entry{Time: until, Event: Unseen, Seconds: until.Sub(j.pulse.resumed).Seconds()})
+		j.add(Entry{Time: time.Now().Add(until.Sub(j.clock.steady())), Event: Unseen, Seconds: until.Sub(j.pulse.resumed).Seconds()})
 	}
 	j.pulse.resumed = time.Time{}
 }
