@@ -21,6 +21,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/node/logging"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -173,7 +174,7 @@ func (p *planted) shown() map[string]string {
 	keep(api.Problems(ctx))
 	keep(api.Status(ctx))
 	keep(api.Why(ctx, "hook"))
-	keep(api.Incidents(ctx, "", time.Time{}))
+	keep(api.Incidents(ctx, "", time.Time{}, why.Story{}))
 	all["the status for systemd"] = p.Refused()
 	return all
 }

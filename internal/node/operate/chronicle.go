@@ -81,8 +81,8 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 			sources += fmt.Sprintln(n.Address, uint8(n.Missing), held.next)
 		}
 	}
-	if sources != j.sources || j.chronicle.HasOutage() || time.Since(j.chronicle.Made) >= chronicleKept {
-		j.sources, j.chronicle = sources, why.Chart(c.pastWith(ctx, nodes))
+	if sources != j.sources || time.Since(j.chronicle.Made) >= chronicleKept {
+		j.sources, j.chronicle = sources, why.Chart(c.inquiry(nodes, time.Time{}))
 		j.took = time.Since(j.chronicle.Made)
 	}
 	return j.chronicle

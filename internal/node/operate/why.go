@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"murakumo/internal/cluster/call"
-	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/machine"
@@ -41,7 +40,7 @@ func (c *Commands) Why(ctx context.Context, text string) (answer why.Answer, err
 	case subject.Kind == why.OfAlias:
 		return c.explain(ctx, subject.Name).WithNote(subject.Note), nil
 	default:
-		h := c.history(ctx, "", time.Now().Add(-why.Lately))
+		h := c.history(ctx, "", time.Now().Add(-why.Lately), why.Story{})
 		return why.Overview(subject, c.Assess(ctx), h, time.Now()).WithNote(subject.Note), nil
 	}
 }
@@ -55,41 +54,39 @@ func (c *Commands) explain(ctx context.Context, name string) why.Answer {
 	c.others.forget() // the problems should be as new as the reports
 	facts.Nodes = c.collect(ctx, name, whyRequest)
 	facts.Assessment, facts.Now = c.Assess(ctx), time.Now()
+	facts.Past = why.Witnessed(facts.Nodes, time.Time{}, facts.Now)
 	return why.Explain(facts)
 }
 
-// History returns the incidents of whatever [Commands.lookup] finds, or of an alias that is gone.
+// History is [Commands.Recount] with the events of the latest incidents.
 func (c *Commands) History(ctx context.Context, text string, since time.Time) (why.History, error) {
+	return c.Recount(ctx, text, since, why.Story{})
+}
+
+// Recount returns the incidents of whatever [Commands.lookup] finds, or of an alias that is gone.
+func (c *Commands) Recount(ctx context.Context, text string, since time.Time, story why.Story) (why.History, error) {
 	subject, found := c.lookup(ctx, text)
 	if found && subject.Kind != why.OfAlias {
-		return c.history(ctx, "", since).About(subject), nil
+		return c.history(ctx, "", since, story).About(subject), nil
 	}
 	name := cmp.Or(subject.Name, c.bare(catalog.LowerName(text)))
-	h := c.history(ctx, name, since)
-	if !found && !slices.ContainsFunc(h.Incidents, func(i why.Incident) bool { return slices.Contains(i.Aliases, name) }) {
+	h := c.history(ctx, name, since, story)
+	if !found && len(h.Uptimes) == 0 && !slices.ContainsFunc(h.Incidents, func(i why.Incident) bool { return slices.Contains(i.Aliases, name) }) {
 		return h, c.unknown(ctx, text)
 	}
 	return h, nil
 }
 
 // history returns the incidents of an alias, or of all ("").
-func (c *Commands) history(ctx context.Context, name string, since time.Time) why.History {
-	p := c.pastWith(ctx, c.collect(ctx, name, pastRequest))
-	p.Since, p.Alias = since, name
-	return why.Review(p)
+func (c *Commands) history(ctx context.Context, name string, since time.Time, story why.Story) why.History {
+	q := c.inquiry(c.collect(ctx, name, pastRequest), since)
+	q.Alias, q.Story = name, story
+	return why.Review(q)
 }
 
-// pastWith adds to the journals of all members what this host knows of the present.
-func (c *Commands) pastWith(ctx context.Context, nodes []why.Node) why.Past {
-	p := why.Past{Nodes: nodes, Unknown: map[string]bool{}}
-	isOtherJournal := func(n why.Node) bool { return n.Address != c.View().Self() && n.Missing == 0 }
-	if !slices.ContainsFunc(nodes, isOtherJournal) {
-		for _, s := range c.Assess(ctx).Services {
-			p.Unknown[s.Name] = s.State == availability.Unknown
-		}
-	}
-	p.Now, p.Services = time.Now(), append([]roster.Service{}, roster.Services(c.View(), nil)...)
-	return p
+// inquiry returns the past that the journals of all members have, with the services of the present.
+func (c *Commands) inquiry(nodes []why.Node, since time.Time) why.Inquiry {
+	return why.Inquiry{Past: why.Witnessed(nodes, since, time.Now()), Nodes: nodes, Services: roster.Services(c.View(), nil)}
 }
 
 // reportRequest is whyRequest or pastRequest.

@@ -50,7 +50,7 @@ func (s *scene) Databases(context.Context) map[netip.Addr]map[string]*why.Databa
 }
 
 func (s *scene) Chronicle(context.Context) why.Chronicle {
-	return why.Chart(why.Past{Now: time.Now(), Nodes: s.journals, Services: roster.Services(s.View(), nil)})
+	return why.Chart(why.Inquiry{Past: why.Witnessed(s.journals, time.Time{}, time.Now()), Nodes: s.journals, Services: roster.Services(s.View(), nil)})
 }
 
 func (s *scene) Why(ctx context.Context, alias string) (why.Answer, error) {

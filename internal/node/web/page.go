@@ -107,7 +107,7 @@ type explanation struct {
 
 // document is a chronicle as JSON.
 type document struct {
-	made time.Time
+	why.Chronicle
 	json []byte
 }
 
@@ -147,16 +147,33 @@ func (p *pages) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// timeline sends what happened on all hosts, unless the browser has it already.
-func (p *pages) timeline(w http.ResponseWriter, r *http.Request) {
-	d := p.chronicle.get(chronicleKept, func() document {
-		if c := p.node.Chronicle(context.WithoutCancel(r.Context())); c.Made != p.chronicle.result.made {
-			return document{c.Made, encode(c)}
+// past returns what happened on all hosts.
+func (p *pages) past(r *http.Request) document {
+	return p.chronicle.get(chronicleKept, func() document {
+		if c := p.node.Chronicle(context.WithoutCancel(r.Context())); c.Made != p.chronicle.result.Made {
+			return document{c, encode(c)}
 		}
 		return p.chronicle.result
 	})
+}
+
+// story sends the events and the picture of one incident of the timeline.
+func (p *pages) story(w http.ResponseWriter, r *http.Request) {
+	begin, _ := time.Parse(time.RFC3339, r.FormValue("begin")) // no incident begins at zero
+	story, found := p.past(r).Story(begin, r.FormValue("title"))
+	if !found {
+		http.Error(w, "the timeline has no such incident", http.StatusNotFound)
+		return
+	}
 	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, d.made.UnixNano()))
+	w.Write(encode(story))
+}
+
+// timeline sends a line for each incident, and the lanes, unless the browser has them already.
+func (p *pages) timeline(w http.ResponseWriter, r *http.Request) {
+	d := p.past(r)
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("ETag", fmt.Sprintf(`"%d"`, d.Made.UnixNano()))
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(d.json))
 }
 
@@ -234,7 +251,7 @@ func (p *pages) handle(mux *http.ServeMux) {
 	root, _ := fs.Sub(files, "page") // it is there
 	mux.Handle("GET /", http.FileServerFS(root))
 	for path, f := range map[string]http.HandlerFunc{
-		"events": p.events, "timeline": p.timeline, "table": p.table, "why": p.why, "doctor": p.doctor, "network": p.network,
+		"events": p.events, "timeline": p.timeline, "story": p.story, "table": p.table, "why": p.why, "doctor": p.doctor, "network": p.network,
 	} {
 		mux.HandleFunc("GET /"+path, func(w http.ResponseWriter, r *http.Request) {
 			if isForeign(r) && (path == "doctor" || path == "network" || r.Header.Get("Sec-Fetch-Mode") != "navigate") {

@@ -54,7 +54,8 @@ func (fakeNode) Why(context.Context, string) (why.Answer, error) {
 }
 func (fakeNode) Chronicle(context.Context) why.Chronicle {
 	entries := []journal.Entry{{Time: time.Now(), Event: journal.Attention, Alias: "db", Why: reason}}
-	return why.Chart(why.Past{Now: time.Now(), Nodes: []why.Node{{Address: self, Report: why.Report{Journal: entries}}}})
+	nodes := []why.Node{{Address: self, Report: why.Report{Journal: entries}}}
+	return why.Chart(why.Inquiry{Past: why.Witnessed(nodes, time.Time{}, time.Now()), Nodes: nodes})
 }
 func (fakeNode) Survey(context.Context) (doctor.Diagnosis, error) {
 	return doctor.Diagnosis{Findings: []doctor.Finding{{Text: reason}}}, nil

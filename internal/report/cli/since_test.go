@@ -19,7 +19,7 @@ func TestParseSince(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"3", "25:00", "-2h", "last week", "2026-02-30", "2026-03-02 09:31", "3 am"} {
-		if got, err := parseSince(text, now); err == nil || !strings.HasPrefix(err.Error(), "--since: ") {
+		if got, err := parseSince(text, now); err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}

@@ -17,10 +17,14 @@ import (
 // explain prints what is wrong with something, and why. Without a daemon, it reads the journal of this host.
 func explain(c *call) error {
 	switch {
-	case c.has("since"):
+	case c.has("short") && (c.has("story") || c.has("at")):
+		return control.Errorf(control.Invalid, "--short: cannot be combined with --story or --at")
+	case c.has("since"), c.has("at"):
 		return printHistory(c)
 	case c.has("short"):
 		return control.Errorf(control.Invalid, "--short: needs --since")
+	case c.has("story"):
+		return control.Errorf(control.Invalid, "--story: needs --since")
 	}
 	answer, err := c.client.Why(c.ctx, c.arg(0))
 	if c.isDown(err) {
@@ -55,10 +59,11 @@ func (c *call) explainFromFile(alias string, down error) (why.Answer, error) {
 	if err != nil {
 		return why.Answer{}, err
 	}
-	now := time.Now()
-	answer := why.Explain(why.Facts{Alias: alias, Now: now, Nodes: []why.Node{node}})
+	now, nodes := time.Now(), []why.Node{node}
+	past := why.Witnessed(nodes, now.Add(-why.Lately), now)
+	answer := why.Explain(why.Facts{Alias: alias, Now: now, Nodes: nodes, Past: past})
 	if alias == "" || alias == "all" {
-		h := why.Review(why.Past{Now: now, Since: now.Add(-why.Lately), Nodes: []why.Node{node}})
+		h := why.Review(why.Inquiry{Past: past, Nodes: nodes})
 		answer, alias = why.Overview(why.Subject{Kind: why.OfCluster}, doctor.Assessment{}, h, now), "the cluster"
 	}
 	answer.Summary = []string{

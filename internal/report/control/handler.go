@@ -62,7 +62,7 @@ func newHandler(node Node, log *slog.Logger) *handler {
 	h.handle("POST /v1/databases/{alias}/{order}", h.orderDatabase)
 	h.handle("GET /v1/proxies", h.listProxies)
 	h.handle("GET /v1/why/{name}", h.why)
-	h.handle("GET /v1/incidents", h.incidents, "alias", "since")
+	h.handle("GET /v1/incidents", h.incidents, "alias", "since", "story")
 	h.handleLong("POST /v1/orders", h.order)
 	h.handle("GET /v1/problems", h.problems)
 	h.handle("GET /v1/doctor", h.doctor)

@@ -16,8 +16,8 @@ import (
 type Operator interface {
 	// Why explains an alias, a host, an address or a listener, or the cluster ("all"). It asks the other nodes, for 2 s at most.
 	Why(ctx context.Context, alias string) (why.Answer, error)
-	// History returns the incidents of the same since a time.
-	History(ctx context.Context, alias string, since time.Time) (why.History, error)
+	// Recount returns the incidents of the same since a time.
+	Recount(ctx context.Context, alias string, since time.Time, story why.Story) (why.History, error)
 	// Problems returns what is wrong with the cluster, the worst first, as far as the nodes know it without measuring. It asks them,
 	// for half a second at most.
 	Problems(ctx context.Context) []doctor.Finding
@@ -72,15 +72,30 @@ func (h *handler) incidents(_ http.ResponseWriter, r *http.Request) (any, error)
 			return nil, Errorf(Invalid, "since: expected a time such as 2026-03-01T03:00:00Z, found %q", text)
 		}
 	}
-	return h.node.History(r.Context(), name, since)
+	var story why.Story
+	switch text := r.FormValue("story"); text {
+	case "", "all":
+	case "none":
+		story.None = true
+	default:
+		if story.At, err = time.Parse(time.RFC3339, text); err != nil {
+			return nil, Errorf(Invalid, "story: expected all, none, or a time such as 2026-03-01T03:00:07Z, found %q", text)
+		}
+	}
+	return h.node.Recount(r.Context(), name, since, story)
 }
 
 // Incidents returns what happened since a time to what [Client.Why] takes.
-func (c *Client) Incidents(ctx context.Context, alias string, since time.Time) (h why.History, err error) {
+func (c *Client) Incidents(ctx context.Context, alias string, since time.Time, story why.Story) (h why.History, err error) {
 	if alias, err = parseSubject(alias); err != nil {
 		return h, err
 	}
 	query := url.Values{"alias": {alias}, "since": {since.UTC().Format(time.RFC3339)}}
+	if story.None {
+		query.Set("story", "none")
+	} else if !story.At.IsZero() {
+		query.Set("story", story.At.UTC().Format(time.RFC3339))
+	}
 	err = c.call(ctx, readTimeout, http.MethodGet, "/v1/incidents?"+query.Encode(), nil, &h)
 	return h, err
 }

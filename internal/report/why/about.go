@@ -186,11 +186,10 @@ func (p *present) share(c roster.Candidate) string {
 // health returns what is known of a service that is not known to work.
 func (p *present) health(c roster.Candidate) string {
 	n := p.report(c)
-	e := last(p.events, func(e *Event) bool {
-		return e.Node == c.Address && e.is(journal.Healthy, journal.Unhealthy, journal.Started)
-	})
+	e := p.latestOn(c.Address, func(e *entry) bool { return e.is(journal.Healthy, journal.Unhealthy) })
+	isRestart := func(start *entry) bool { return start.host == c.Address && start.is(journal.Started) }
 	since := ""
-	if e != nil && e.is(journal.Unhealthy) {
+	if e != nil && e.is(journal.Unhealthy) && !slices.ContainsFunc(during(p.entries[""], span{e.Time.Add(1), forever}), isRestart) {
 		since = " since " + p.clock(e.Time)
 	}
 	switch {
@@ -199,7 +198,7 @@ func (p *present) health(c roster.Candidate) string {
 	case n.CheckError != "":
 		return "unhealthy" + since + ": " + n.CheckError
 	case since != "": // the journal has only the past
-		return "unhealthy" + since + ", when its check found: " + e.Entry.Error
+		return "unhealthy" + since + ", when its check found: " + e.Error
 	case c.Drained:
 		return "drained"
 	case n.Missing != 0:
@@ -276,7 +275,7 @@ func (p *present) occupant() string {
 // doubt returns why a healthy host would not take over, or would probably fail to; "": nothing is known.
 func (p *present) doubt(c roster.Candidate) string {
 	n := p.report(c)
-	failure := last(p.events, func(e *Event) bool { return e.Node == c.Address && (e.isFailure() || e.isTakeover()) })
+	failure := p.latestOn(c.Address, func(e *entry) bool { return e.isFailure() || e.isTakeover() })
 	f, hindered := p.Assessment.Hindrance(p.Alias, c.Address)
 	switch {
 	case len(n.Awaits) > 0:
@@ -284,9 +283,9 @@ func (p *present) doubt(c roster.Candidate) string {
 	case c.Refused || n.Awaits != nil:
 		return "the arbiter does not let it become active"
 	case c.HookFailed() && failure != nil && failure.is(journal.HookEnded):
-		return with("on-activate failed there at "+p.clock(failure.Time), failure.Entry.Error)
+		return with("on-activate failed there at "+p.clock(failure.Time), failure.Error)
 	case c.HookFailed() && failure != nil && failure.isFailure():
-		return with("taking over failed there at "+p.clock(failure.Time), failure.Entry.Cause.Detail)
+		return with("taking over failed there at "+p.clock(failure.Time), failure.Cause.Detail)
 	case c.HookFailed():
 		return "its last attempt to serve has failed"
 	case n.Database != nil && n.Database.Unready != "":

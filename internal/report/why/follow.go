@@ -1,30 +1,8 @@
 package why
 
-import (
-	"murakumo/internal/core/roster"
-	"murakumo/internal/report/journal"
-)
+import "murakumo/internal/core/roster"
 
 // This file explains a service that follows the primary of another tool.
-
-// noteChoice notes when the other tool has not chosen the host.
-func (r *replay) noteChoice(e *Event) {
-	if !e.is(journal.Chosen, journal.NotChosen) {
-		return
-	}
-	finish(&r.sick, e.Time)
-	if r.judged = true; e.is(journal.NotChosen) {
-		r.sick = r.lapse(e.began(), Reason{Code: NotChosen, Node: r.node, Detail: e.Entry.Error})
-	}
-}
-
-// followed returns the reason of a release to the chosen host. Clients have been out since the check failed.
-func (r *replay) followed() Reason {
-	if r.sick != nil {
-		return r.sick.why
-	}
-	return Reason{Code: NotChosen, Node: r.node}
-}
 
 // choice returns what a host does on which follow does not pass.
 func (p *present) choice(c roster.Candidate) string {

@@ -1,15 +1,14 @@
 package why
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
+	"murakumo/internal/report/journal"
 )
 
 // History is what happened to an alias, or to all, since a time.
@@ -33,144 +32,119 @@ type History struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// Past is what is known of a time that has passed.
-type Past struct {
-	Now, Since time.Time
-	Alias      string // "" for all
-	Nodes      []Node // all members
+// Inquiry is a past, with what it takes to put it into words.
+type Inquiry struct {
+	sighting.Past
+	Alias string // "" for all
+	// Nodes are all members. Only stories, and the takeovers of a chronicle, need their journals.
+	Nodes []Node
 	// Services are the aliases as of now; nil: they are not known.
 	Services []roster.Service
-	// Unknown has the services of which the status of this host does not know the state. Its journal has that only
-	// when gossip has found the other hosts dead, and only of its own services.
-	Unknown map[string]bool
+	Story    Story
 }
 
-// Review returns what the journals have about a time.
-func Review(p Past) History {
-	t := newTimeline(p.Nodes, p.Now)
-	t.zoned, t.asked = true, p.Since
-	stories := t.stories(p)
-	h := t.review(p, stories)
-	t.measure(&h, stories)
-	return h
+// Story says which incidents of a history get their events. By default, the latest 200 do.
+type Story struct {
+	None bool
+	// At leaves only the incidents of that second. A full minute stands for all of its seconds.
+	At time.Time
 }
 
-func (t *timeline) review(p Past, stories []*story) History {
-	h := History{Alias: p.Alias, Since: p.Since, Until: p.Now, Missing: []string{}, Incidents: []Incident{}}
-	heard := selected(p.Nodes, func(n Node) bool { return n.Missing != Silent && n.Missing != NoResponse })
-	for _, in := range t.incidents(p, stories) {
-		if in.to.Before(p.Since) {
-			continue
-		}
-		done := t.finish(in)
-		if in.Out > 0 && in.Subjects == nil && in.lasts() && len(heard) == 1 && len(p.Nodes) > 1 {
-			done.Title += ", as far as " + heard[0].Label() + " knows, which hears no other host"
-		}
-		h.Incidents = append(h.Incidents, done)
-	}
-	for _, n := range p.Nodes {
-		if n.Missing != 0 && n.Missing != Removed {
-			h.Missing = append(h.Missing, n.labelAmong(p.Nodes))
+// maxIncidents bounds those of a history, and maxStories those that have events.
+const maxIncidents, maxStories = 10_000, 200
+
+// Witnessed returns the past that the journals of some hosts have.
+func Witnessed(nodes []Node, since, now time.Time) sighting.Past {
+	e := sighting.Evidence{Now: now}
+	for _, n := range nodes {
+		switch n.Missing {
+		case 0:
+			e.Logs = append(e.Logs, journal.Sightings(n.Address, n.Journal, now))
+		case Silent, NoResponse, NotAsked:
+			e.Missing++
 		}
 	}
-	h.Begins = begins(p.Nodes)
+	return e.Past(since)
+}
+
+// teller words an inquiry. It does not change once it is made.
+type teller struct {
+	*timeline
+	past     sighting.Past
+	alias    string
+	services map[string]roster.Service
+}
+
+func newTeller(q Inquiry) *teller {
+	t := &teller{timeline: newTimeline(q.Nodes, q.Now), past: q.Past, alias: q.Alias, services: map[string]roster.Service{}}
+	for _, s := range q.Services {
+		t.services[s.Name] = s
+	}
+	if q.Alias != "" {
+		t.past.Subjects = []sighting.Course{courseOf(q.Past, q.Alias)}
+	}
+	return t
+}
+
+// courseOf returns the past of a service. It is empty if nobody has seen the service.
+func courseOf(p sighting.Past, alias string) sighting.Course {
+	subject := availability.OfService(alias)
+	if i, found := slices.BinarySearchFunc(p.Subjects, subject, sighting.Course.Compare); found {
+		return p.Subjects[i]
+	}
+	return sighting.Course{Subject: subject}
+}
+
+// Review returns the history.
+func Review(q Inquiry) History {
+	t := newTeller(q)
+	h := History{Alias: q.Alias, Since: q.Since, Until: q.Now, Missing: missing(q.Nodes), Incidents: t.incidents()}
+	t.measure(&h)
 	if more := len(h.Incidents) - maxIncidents; more > 0 {
 		h.Incidents = h.Incidents[more:]
 		h.Begins = latest(h.Begins, h.Incidents[0].Begin)
 	}
-	if h.Begins.Before(h.Since) {
+	if !h.Begins.After(h.Since) {
 		h.Begins = time.Time{}
+	}
+	if !q.Story.At.IsZero() {
+		h.Incidents = slices.DeleteFunc(h.Incidents, func(in Incident) bool { return !in.touches(q.Story.span()) })
+	}
+	if !q.Story.None {
+		for i := max(0, len(h.Incidents)-maxStories); i < len(h.Incidents); i++ {
+			t.addEvents(&h.Incidents[i])
+		}
 	}
 	return h
 }
 
-// leavesOut reports whether the history has only the later one of two times. They are no one incident
-// then: its sum and its cause would be those of a time that nobody has asked about.
-func (t *timeline) leavesOut(earlier, later span) bool {
-	return earlier.to.Before(t.asked) && !later.to.Before(t.asked)
+func (s Story) span() span {
+	if s.At.Second() == 0 {
+		return span{s.At, s.At.Add(time.Minute - 1)}
+	}
+	return span{s.At, s.At.Add(time.Second - 1)}
 }
 
-// begins returns since when the journals lack nothing.
-func begins(nodes []Node) time.Time {
-	var first, cut time.Time
+// missing returns the members that have not answered.
+func missing(nodes []Node) []string {
+	all := []string{}
 	for _, n := range nodes {
-		if len(n.Journal) > 0 && (first.IsZero() || n.Journal[0].Time.Before(first)) {
-			first = n.Journal[0].Time
+		if n.Missing != 0 && n.Missing != Removed {
+			all = append(all, n.labelAmong(nodes))
 		}
-		for _, e := range n.Journal {
-			if e.Cut || e.Gap {
-				cut = latest(cut, e.Time)
-			}
-		}
-	}
-	return latest(first, cut)
-}
-
-// stories returns the story of the alias, or those of all aliases that exist or are in a journal.
-func (t *timeline) stories(p Past) (all []*story) {
-	services := map[string]roster.Service{}
-	for alias := range t.events {
-		services[alias] = roster.Service{}
-	}
-	for subject := range t.records {
-		if subject.Kind == availability.Service {
-			services[subject.Name] = roster.Service{}
-		}
-	}
-	for _, s := range p.Services {
-		services[s.Name] = s
-	}
-	delete(services, "")
-	aliases := slices.Sorted(maps.Keys(services))
-	if p.Alias != "" {
-		aliases = []string{p.Alias}
-	}
-	for _, alias := range aliases {
-		s := &story{timeline: t, alias: alias, service: services[alias], known: p.Services != nil, isStateUnknown: p.Unknown[alias]}
-		all = append(all, s.read())
 	}
 	return all
 }
 
-// incidents returns those of aliases, listeners, resolvers and hosts, the oldest first.
-func (t *timeline) incidents(p Past, stories []*story) (all []*Incident) {
-	troubles, has := t.troubles(stories), func(netip.Addr) bool { return true }
-	harms := t.localHarms(p.Alias)
-	for _, s := range stories {
-		all = append(all, selected(s.incidents(troubles), func(in *Incident) bool { return !s.isGone() || !in.lasts() })...)
-		if why := s.removedFromLast(); why != nil {
-			all = append(all, s.removalIncident(*why))
-		}
-		all = append(all, s.droppedAddresses()...)
-		harms = append(append(harms, s.degradations()...), s.staticHarms()...)
-		if p.Alias != "" {
-			has = s.involves
-		}
+// addEvents gives an incident the events around it. What people did may take effect later, so that reaches back further.
+func (t *teller) addEvents(in *Incident) {
+	hasPart := func(host netip.Addr) bool {
+		return slices.Contains(in.hosts, host) || slices.ContainsFunc(in.Aliases, func(alias string) bool { return isHostOf(t.services[alias], host) })
 	}
-	sortIncidents(all)
-	all = grouped(all)
-	noteGlitches(all, troubles)
-	all = append(all, t.harmIncidents(harms, troubles)...)
-	all = append(all, t.hostIncidents(troubles, stories, all, has)...)
-	if p.Alias == "" {
-		all = append(all, t.haltIncidents()...)
-		all = append(all, t.lostNames()...)
-	}
-	for _, trouble := range t.untold(troubles) {
-		ofOther := p.Alias != "" && (trouble.Alias != "" && trouble.Alias != p.Alias || trouble.Code == problem.NameLost.Code)
-		hitsName := p.Alias != "" && stories[0].dutiless && trouble.failsName(p.Alias)
-		if hitsName || !ofOther && slices.ContainsFunc(trouble.hosts, has) {
-			in := t.troubleIncident(trouble, stories)
-			in.Unsure = in.Unsure || hitsName || trouble.MayHarm && (p.Alias == "" || trouble.Alias == p.Alias)
-			all = append(all, in)
-		}
-	}
-	sortIncidents(all)
-	return all
-}
-
-// failsName reports whether a resolver has had clients that did not get a name, or no name of the table. It need not be on a host of their service.
-func (p *trouble) failsName(name string) bool {
-	isFormerDomain := p.Code == problem.NamesLost.Code && strings.HasSuffix(p.Arguments["name"], "."+p.Arguments["source"])
-	return p.lostName() == name || isFormerDomain || p.Code == problem.LockedOut.Code && p.Arguments["key"] == "allow-query"
+	around := span{in.from.Add(-together), in.to.Add(calm)}.within(in.room)
+	all := slices.DeleteFunc(t.events(around, in.Aliases, hasPart), func(e Event) bool {
+		isOfPeople := e.Entry.Event == journal.Commanded || e.Entry.Event == journal.Reloaded
+		return !isOfPeople && in.from.Sub(e.Time) > calm
+	})
+	in.Events, in.Omitted = all[:min(len(all), maxEvents)], max(0, len(all)-maxEvents)
 }

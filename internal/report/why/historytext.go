@@ -15,20 +15,34 @@ import (
 
 // Text returns the history for people, as a report that others can read, too.
 func (h History) Text() string {
-	text := h.heading()
-	for _, i := range h.Incidents {
-		text += "\n" + i.Text()
+	if len(h.Incidents) == 0 {
+		return h.heading()
 	}
-	return text
+	return h.heading() + "\n" + h.Stories()
 }
+
+// Stories returns each incident with its causes and events.
+func (h History) Stories() string {
+	var all []string
+	for _, i := range h.Incidents {
+		all = append(all, i.Text())
+	}
+	return strings.Join(all, "\n")
+}
+
+// List returns the history with a line for each incident.
+func (h History) List() string { return h.list(h.Incidents) }
 
 // Short returns the history with a line for each incident that clients may have noticed.
 func (h History) Short() string {
+	return h.list(selected(h.Incidents, func(i Incident) bool { return i.mayHaveHarmed() }))
+}
+
+func (h History) list(listed []Incident) string {
 	var b strings.Builder
 	b.WriteString(h.heading())
-	outages := selected(h.Incidents, func(i Incident) bool { return i.mayHaveHarmed() })
-	writeIncidents(&b, outages, func(t time.Time) string { return t.Local().Format(time.DateTime) })
-	if others := len(h.Incidents) - len(outages); others > 0 {
+	writeIncidents(&b, listed, func(t time.Time) string { return t.Local().Format(time.DateTime) })
+	if others := len(h.Incidents) - len(listed); others > 0 {
 		fmt.Fprintf(&b, "  and %s of which no outage is known\n", count(others, "incident"))
 	}
 	return b.String()
@@ -39,38 +53,27 @@ func (i *Incident) mayHaveHarmed() bool {
 	return i.Out+i.Degraded+i.Halted > 0 || i.Unsure || i.Removed
 }
 
-// countOutages counts a time in which several subjects were down once, and an outage with an unknown part, too.
-func (h History) countOutages() int {
-	all := slices.Clone(h.Periods)
-	for _, i := range selected(h.Incidents, func(i Incident) bool { return i.Out > 0 && i.Times == 1 && i.Subjects == nil }) {
-		all = append(all, availability.Period{State: availability.Down, From: i.Begin, To: i.End})
-	}
-	times, _ := availability.Total(all, availability.Down, h.Until)
-	return times
-}
-
 // sum returns what clients have noticed.
 func (h History) sum() string {
 	has := func(is func(Incident) bool) bool { return slices.ContainsFunc(h.Incidents, is) }
-	outages, down := availability.Total(h.Periods, availability.Down, h.Until)
+	outages := len(selected(h.Incidents, func(i Incident) bool { return i.Out > 0 }))
+	_, down := availability.Total(h.Periods, availability.Down, h.Until)
 	_, degraded := availability.Total(h.Periods, availability.Degraded, h.Until)
 	mayBeLonger := has(func(i Incident) bool { return i.Unsure && i.Out > 0 })
 	mayBeMore := has(func(i Incident) bool { return i.Unsure && i.Out+i.Degraded == 0 })
 	var parts []string
 	switch {
 	case outages > 0:
-		mayBeShorter := has(func(i Incident) bool { return i.AtMost && i.Out > 0 })
-		parts = append(parts, fmt.Sprintf("%s, %s in total", count(min(outages, h.countOutages()), "outage"), bounded(down, mayBeLonger, mayBeShorter)))
+		parts = append(parts, fmt.Sprintf("%s, %s in total", count(outages, "outage"), bounded(down, mayBeLonger)))
 		if mayBeMore {
 			parts = append(parts, "perhaps more: see below")
 		}
-	case mayBeLonger, mayBeMore:
+	case mayBeMore:
 		parts = append(parts, "perhaps an outage: see below")
 	}
 	if degraded > 0 {
 		atLeast := has(func(i Incident) bool { return i.Unsure && i.Degraded > 0 })
-		atMost := has(func(i Incident) bool { return i.AtMost && i.Degraded > 0 })
-		parts = append(parts, "degraded for "+bounded(degraded, atLeast, atMost))
+		parts = append(parts, "degraded for "+bounded(degraded, atLeast))
 	}
 	switch halts := selected(h.Incidents, func(i Incident) bool { return i.Halted > 0 }); {
 	case len(halts) == 1:
@@ -126,7 +129,7 @@ func (i *Incident) when() string {
 	case i.End.IsZero():
 		text = "since " + text + from.Format(" MST")
 		if i.Out > 0 {
-			text += ", for " + bounded(seconds(i.Out), i.Unsure, i.AtMost)
+			text += ", for " + bounded(seconds(i.Out), i.Unsure)
 		}
 		return text
 	case to.Sub(from) < time.Second && from.Second() == to.Second():

@@ -13,14 +13,14 @@ import (
 	"murakumo/internal/testkit/golden"
 )
 
-func chartOf(t *testing.T, path string) (Past, Chronicle) {
+func chartOf(t *testing.T, path string) (Inquiry, Chronicle) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	story, _, _ := strings.Cut(string(text), "\n\n")
 	p := parse(t, story).past()
-	p.Alias, p.Since = "", time.Time{}
+	p.Alias, p.Past = "", Witnessed(p.Nodes, time.Time{}, p.Now)
 	return p, Chart(p)
 }
 
@@ -30,7 +30,8 @@ func TestPictures(t *testing.T) {
 		story, _, _ := strings.Cut(text, "\n")
 		_, c := chartOf(t, "testdata/past/"+story+".txt")
 		got := story + "\n"
-		for _, in := range c.Incidents {
+		for _, listed := range c.Incidents {
+			in, _ := c.Story(listed.Begin, listed.Title)
 			if in.Picture == nil || in.Out == 0 && !in.Unsure {
 				continue
 			}

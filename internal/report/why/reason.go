@@ -3,23 +3,20 @@ package why
 import (
 	"cmp"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
 	"murakumo/internal/core/cause"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/database/dbreport"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/lib/shell"
-	"murakumo/internal/report/journal"
 )
 
 // Reason is a cause of an incident for programs. Each comes from a record of a host.
 type Reason struct {
 	Code Code      `json:"code"`
 	Time time.Time `json:"time,omitzero"` // when it took effect
-	// Node is the host that it happened to, Other the second host of its sentence, and Hosts are several.
+	// Node is the host that it happened to, Other the second host of its sentence, and Hosts are the voters that were missing.
 	Node  netip.Addr   `json:"node,omitzero"`
 	Other netip.Addr   `json:"other,omitzero"`
 	Hosts []netip.Addr `json:"hosts,omitempty"`
@@ -33,398 +30,261 @@ type Reason struct {
 	Seconds float64 `json:"seconds,omitempty"`
 	Detail  string  `json:"detail,omitempty"`
 
-	problem string // the code of the row that Detail has in words
-	// errors are those of a failed check. They are told in place of Detail.
-	errors checkErrors
-	manner string // of that problem
-	again  string // whether it can happen again
-	// until is the end of the lapse in which it kept a host from serving. It is zero for what only began an outage.
-	until time.Time
-	// returnedFor is for how long the same error of a client check has returned later in the outage.
-	returnedFor time.Duration
-	// isRecovery reports, of a wait for health, that it is no further failure: the host has caused
-	// the outage, or its check had no result yet.
-	isRecovery bool
-	// lacksPauses reports that Seconds has only the attempts of a host, and not the time between them.
-	lacksPauses bool
-	// attempts is the time from the first attempt of a host until it has stopped trying.
-	attempts span
-	// hasAlternative reports, of a wait for data, that those of another host than Other would have ended it, too.
-	hasAlternative bool
-	// isNeverServed reports, of an unknown cause, that no journal has a service that could have ended.
-	isNeverServed bool
-	// couldNotServe reports, of an unknown cause, that Node has published that. A failed check and a stop look the same to other hosts.
-	couldNotServe bool
-	// mayPrecede and mayFollow report, of a problem, that it may lie outside of the outage: its ends are noticed up to 5 s late.
-	mayPrecede, mayFollow bool
-	// isSampled reports that checks date it: it began after the last one that succeeded, and ended before the next.
-	isSampled bool
-	// isLate reports that the fault may be older than its record.
-	isLate bool
-	// endsLate reports that gossip dates the end of a silence. It looks for lost hosts only every few seconds.
-	endsLate bool
-	// outlastsWatch reports that it ends only because no host has watched any longer.
-	outlastsWatch bool
-	// isUnwitnessed reports that only hosts which were cut off have noticed a silence.
-	isUnwitnessed bool
+	cause sighting.Cause
 }
 
-// Code is the kind of a reason. What a takeover waited for has the code of package cause, such as wait-lease.
-type Code string
+// Code is the kind of a reason.
+type Code = sighting.Code
 
-// What begins an outage or a takeover.
+// The codes.
 const (
-	Unknown        Code = "unknown"
-	Free           Code = "free"
-	CheckFailed    Code = "check-failed"
-	CheckChanged   Code = "check-changed"
-	NotChosen      Code = "not-chosen"
-	Changed        Code = "changed"
-	LinkDown       Code = "link-down"
-	Diverted       Code = "diverted"
-	Silence        Code = "silent"
-	Unheard        Code = "unheard"
-	Stalled        Code = "stalled"
-	Crashed        Code = "crashed"
-	PowerLost      Code = "power-lost"
-	Stopped        Code = "stopped"
-	HostRemoved    Code = "host-removed"
-	AliasRemoved   Code = "alias-removed"
-	Drained        Code = "drained"
-	Moved          Code = "moved"
-	Preempted      Code = "preempted"
-	LowerRank      Code = "lower-rank"
-	Yielded        Code = "yielded"
-	LeaseLost      Code = "lease-lost"
-	Excluded       Code = "excluded"
-	Dying          Code = "service-died"
-	HookFailed     Code = "hook-failed"
-	TakeoverFailed Code = "takeover-failed"
-	ServerCrashed  Code = "server-crashed"
-	ServerShutDown Code = "server-shut-down"
-	// Detail has the problem of these three in words.
-	Unserved     Code = "unserved"
-	PartlyServed Code = "partly-served"
-	Withheld     Code = "withheld" // an address of a static name
+	Unknown        = sighting.Unknown
+	Free           = sighting.Free
+	CheckFailed    = sighting.CheckFailed
+	CheckChanged   = sighting.CheckChanged
+	NotChosen      = sighting.NotChosen
+	Changed        = sighting.Changed
+	LinkDown       = sighting.LinkDown
+	Diverted       = sighting.Diverted
+	Silence        = sighting.Silent
+	Unheard        = sighting.Unheard
+	Stalled        = sighting.Stalled
+	Crashed        = sighting.Crashed
+	PowerLost      = sighting.PowerLost
+	Stopped        = sighting.Stopped
+	HostRemoved    = sighting.HostRemoved
+	AliasRemoved   = sighting.AliasRemoved
+	Drained        = sighting.Drained
+	Moved          = sighting.Moved
+	Preempted      = sighting.Preempted
+	LowerRank      = sighting.LowerRank
+	Yielded        = sighting.Yielded
+	LeaseLost      = sighting.LeaseLost
+	Excluded       = sighting.Excluded
+	Dying          = sighting.Dying
+	HookFailed     = sighting.HookFailed
+	TakeoverFailed = sighting.TakeoverFailed
+	ServerCrashed  = sighting.ServerCrashed
+	ServerShutDown = sighting.ServerShutDown
+	Unserved       = sighting.Unserved
+	PartlyServed   = sighting.PartlyServed
+	Withheld       = sighting.Withheld
+	WaitHook       = sighting.WaitHook
+	SlowHook       = sighting.SlowHook
+	SlowTakeover   = sighting.SlowTakeover
+	GivenUp        = sighting.GivenUp
+	Delivery       = sighting.WaitCloud
+	BothActive     = sighting.BothActive
+	HeldBack       = sighting.HeldBack
+	StandbyStopped = sighting.StandbyStopped
+	StandbyKilled  = sighting.StandbyKilled
+	StandbySilent  = sighting.StandbySilent
+	CloudDeclined  = sighting.CloudDeclined
+	Meanwhile      = sighting.Meanwhile
 )
 
-// What makes it worse.
-const (
-	WaitHook       Code = "wait-hook"
-	SlowHook       Code = "slow-hook"
-	SlowTakeover   Code = "slow-takeover"
-	GivenUp        Code = "takeover-given-up"
-	Delivery       Code = "wait-cloud"
-	BothActive     Code = "both-active"
-	HeldBack       Code = "held-back"
-	StandbyStopped Code = "standby-stopped"
-	StandbyKilled  Code = "standby-killed"
-	StandbySilent  Code = "standby-silent"
-	CloudDeclined  Code = "cloud-declined"
-	Meanwhile      Code = "problem" // a row of package problem, which Detail has in words
-)
-
-const (
-	killed     = "was killed, or the host lost power"
-	ended      = "hung or " + killed // a daemon that is killed while it hangs cannot record that
-	lookAtEnd  = "Its last messages are there: journalctl -u murakumo, and after a reboot journalctl -b -1 -e"
-	ordered    = "It recurs only if somebody does that again"
-	testPaths  = "To test the network: mrkmctl doctor"
-	repairHook = "Not resolved: taking over has not succeeded on {node} since then. Repair it, then run there: mrkmctl run-hook {alias}"
-)
-
-// words has the sentence of each code, and whether it can happen again. A fault is not planned.
-var words = map[Code]struct {
-	text, again string
-	fault       bool
-}{
-	Unknown:        {"the cause is not known", "", false},
-	Free:           {"no other host was active", "", false},
-	CheckFailed:    {"the health check on {node} failed", "Not resolved: the health check on {node} still fails. To test it there: mrkmctl check {alias}", true},
-	CheckChanged:   {"{keys} was changed on {node}, and then the health check there failed", "Not resolved: the health check on {node} still fails. Correct {keys} there, or the service. To test it there: mrkmctl check {alias}", true},
-	NotChosen:      {"follow no longer passed on {node}", "The log of the other tool says whether it has switched over, and why", false},
-	Changed:        {"{keys} had just been changed on {node}", "", false},
-	LinkDown:       {"a virtual IP was cut off on {node}", "It can recur until you know why. Look at the interface of {node}, its cable, and its port on the switch", true},
-	Diverted:       {"the cloud no longer delivered the address to {node}", "It can recur until you know who moved it. The audit log of the cloud may say it", true},
-	Silence:        {"{node} was silent", "No journal says whether the host, its daemon or its network was down", true},
-	Unheard:        {"the daemon on {node} ran on, but {other} did not hear it", "It can recur until you know why {other} did not hear {node}. " + testPaths, true},
-	Stalled:        {"the daemon on {node} stood still", "It can recur until you know what held it up, such as swapping or a paused machine. If only the daemon stood still, its service may have gone on at first", true},
-	Crashed:        {"the daemon on {node} " + ended, "It can recur until you know what ended {node}. " + lookAtEnd, true},
-	PowerLost:      {"{hosts} lost their power, or their daemons hung or were killed", "It can recur until you know what ended them. The last messages of each: journalctl -b -1 -e", true},
-	Stopped:        {"the daemon on {node} was stopped", "", false},
-	HostRemoved:    {"{user} removed {node} from the cluster", ordered, false},
-	AliasRemoved:   {"{user} removed the service from {node}", ordered, false},
-	Drained:        {"{user} drained {node}", ordered, false},
-	Moved:          {"{user} moved it from {node} to {other}", ordered, false},
-	Preempted:      {"{other} was healthy, and has a better priority", "", false},
-	LowerRank:      {"{other} had a higher rank than {node}", "", false},
-	Yielded:        {"{node} left the service to {other}, which had taken it, too", "", false},
-	LeaseLost:      {"{node} could not renew its lease", "It can recur when the active host has no quorum. To see the voters: mrkmctl arbiter", true},
-	Excluded:       {"{node} was not allowed to serve", "", false},
-	Dying:          {"restarting the service on {node} did not help", "It can recur until you know why. The log of the service on {node} may say it", true},
-	HookFailed:     {"on-activate failed on {node}", repairHook, true},
-	TakeoverFailed: {"taking over failed on {node}", repairHook, true},
-	ServerCrashed:  {"{product} crashed on {node}", "Not resolved: {product} still does not work on {node}. Its log has more", true},
-	ServerShutDown: {"{product} was shut down on {node}", "Before you work on a server, run: mrkmctl pause {alias}", true},
-	waitOrder:      {"no failover to {node} for {seconds}: it was {detail}", "", false},
-	waitHealth:     {"no failover to {node} for {seconds}: its health check failed, too", "", false},
-	waitData:       {"{node} waited {seconds} for the data of {other}", "", false},
-	HeldBack:       {"no failover for {seconds}: {node} held the service back, because it had moved back and forth", "", false},
-	StandbyStopped: {"no failover to {node}: its daemon was stopped", "", false},
-	StandbyKilled:  {"no failover to {node}: its daemon " + ended, "", false},
-	StandbySilent:  {"no failover to {node}: it did not respond", "", false},
-	CloudDeclined:  {"the cloud did not move the address to {node}", "", false},
-	Unserved:       {text: "it counted as down on {node}", fault: true},
-	PartlyServed:   {text: "{node} may not have served all clients", fault: true},
-	Withheld:       {text: "{detail}", fault: true},
-	WaitHook:       {"{node} waited {seconds} for on-inactivate on {other}", "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait", false},
-	SlowHook:       {"on-activate took {seconds} on {node}", "", false},
-	SlowTakeover:   {"taking over took {seconds} on {node}", "The next takeover there can be as slow. The log of the daemon there has its steps, such as the start of each unit", false},
-	GivenUp:        {"{node} was taking over for {seconds}, and did not finish", "The log of the daemon on {node} has the steps of that takeover, such as the start of each unit", false},
-	Delivery:       {"{node} was active, and the cloud took {seconds} more to deliver the address there", "", false},
-	BothActive:     {"{node} and {other} were both active for {seconds}, and clients may have written on both", "It can recur until you know why {other} did not hear {node}. " + testPaths, false},
-	Meanwhile:      {"meanwhile", "", false},
-}
-
-// fill returns a text of the table with the data of a reason.
-func (t *timeline) fill(text string, r Reason, alias string) string {
-	hosts := brief(t.names(r.Hosts))
-	if len(r.Hosts) == len(t.nodes) && r.Code != waitLease {
-		hosts = "all hosts"
+// reasonOf returns a cause as the API has it.
+func reasonOf(s sighting.Sighting[sighting.Cause]) Reason {
+	c := s.Saw
+	r := Reason{
+		Code: c.Code, Time: s.From, Node: c.Host, Other: c.Other, Keys: c.Keys,
+		User: c.User, From: c.From, Product: c.Product, Detail: c.Detail, cause: c,
 	}
-	length := exactly(seconds(r.Seconds))
-	if r.lacksPauses {
-		length = "at least " + length
+	if c.IsWait() || c.Code == sighting.BothActive {
+		r.Seconds = s.Length().Seconds()
+	}
+	if c.Code == sighting.WaitLease {
+		r.Hosts = c.Peers
+	}
+	return r
+}
+
+const (
+	lookAtEnd  = "It can recur until you know what ended {node}. Its last messages are there: journalctl -u murakumo, and after a reboot journalctl -b -1 -e"
+	lookAtPath = "It can recur until you know why {other} did not hear {node}. To test the network: mrkmctl doctor"
+	lookAtLog  = "The log of the service on {node} may say why it failed"
+	ordered    = "It recurs only if somebody does that again"
+	repairHook = "Not resolved: taking over has not succeeded on {node} since then. Repair it, then run there: mrkmctl run-hook {alias}"
+	stillFails = "Not resolved: the health check on {node} still fails. "
+	testCheck  = "To test it there: mrkmctl check {alias}"
+)
+
+// wording has the sentence of a code, and what to do about it. The detail of the cause follows a sentence that lacks it.
+type wording struct {
+	text string
+	// again is the advice; unresolved replaces it while the host still has that fault.
+	again, unresolved string
+	// fault reports that nobody has planned it.
+	fault bool
+}
+
+// words has the wording of each code. The other waits have their words in package cause.
+var words = map[Code]wording{
+	sighting.HostRemoved:  {text: "{user} removed {node} from the cluster", again: ordered},
+	sighting.AliasRemoved: {text: "{user} removed the service from {node}", again: ordered},
+	sighting.Moved:        {text: "{user} moved it from {node} to {other}", again: ordered},
+	sighting.Drained:      {text: "{user} drained {node}", again: ordered},
+	sighting.Stopped:      {text: "the daemon on {node} was stopped"},
+
+	sighting.PowerLost: {text: "{node} lost its power, or was reset", again: lookAtEnd, fault: true},
+	sighting.Crashed:   {text: "the daemon on {node} hung or was killed, or the host lost power", again: lookAtEnd, fault: true},
+	sighting.Unheard:   {text: "{other} did not hear {node}", again: lookAtPath, fault: true},
+	sighting.Silent: {text: "{node} was silent", fault: true,
+		again:      "No journal says whether the host, its daemon or its network was down",
+		unresolved: "No journal says whether the host, its daemon or its network was down. Ask again when {node} is back"},
+	sighting.Stalled: {text: "the daemon on {node} stood still", fault: true,
+		again: "It can recur until you know what held it up, such as swapping or a paused machine. If only the daemon stood still, its service may have gone on at first"},
+	sighting.LinkDown: {text: "a virtual IP was cut off on {node}", fault: true,
+		again: "It can recur until you know why. Look at the interface of {node}, its cable, and its port on the switch"},
+	sighting.Diverted: {text: "the cloud no longer delivered the address to {node}", fault: true,
+		again: "It can recur until you know who moved it. The audit log of the cloud may say it"},
+
+	sighting.CheckFailed: {text: "the health check on {node} failed", again: lookAtLog, unresolved: stillFails + testCheck, fault: true},
+	sighting.CheckChanged: {text: "{keys} was changed on {node}, and then the health check there failed", fault: true,
+		again: lookAtLog, unresolved: stillFails + "Correct {keys} there, or the service. " + testCheck},
+	sighting.ServerCrashed: {text: "{product} crashed on {node}", fault: true,
+		again: lookAtLog, unresolved: "Not resolved: {product} still does not work on {node}. Its log has more"},
+	sighting.ServerShutDown: {text: "{product} was shut down on {node}", again: "Before you work on a server, run: mrkmctl pause {alias}", fault: true},
+	sighting.NotChosen:      {text: "follow no longer passed on {node}", again: "The log of the other tool says whether it has switched over, and why"},
+	sighting.Dying: {text: "restarting the service on {node} did not help", fault: true,
+		again: "It can recur until you know why. The log of the service on {node} may say it"},
+
+	sighting.Excluded:  {text: "{node} was not allowed to serve"},
+	sighting.Preempted: {text: "{other} was healthy, and has a better priority"},
+	sighting.LowerRank: {text: "{other} had a higher rank than {node}"},
+	sighting.Yielded:   {text: "{node} left the service to {other}, which had taken it, too"},
+	sighting.LeaseLost: {text: "{node} could not renew its lease", fault: true,
+		again: "It can recur when the active host has no quorum. To see the voters: mrkmctl arbiter"},
+	sighting.HookFailed:     {text: "on-activate failed on {node}", unresolved: repairHook, fault: true},
+	sighting.TakeoverFailed: {text: "taking over failed on {node}", unresolved: repairHook, fault: true},
+	sighting.CloudDeclined:  {text: "the cloud did not move the address to {node}"},
+
+	sighting.Unserved:     {text: "{detail}", fault: true},
+	sighting.PartlyServed: {text: "{node} may not have served all clients", fault: true},
+	sighting.Withheld:     {text: "{detail}", fault: true},
+	sighting.Meanwhile:    {text: "meanwhile"},
+
+	sighting.StandbyStopped: {text: "no failover to {node}: its daemon was stopped"},
+	sighting.StandbyKilled:  {text: "no failover to {node}: its daemon hung or was killed, or the host lost power"},
+	sighting.StandbySilent:  {text: "no failover to {node}: it did not respond"},
+	sighting.WaitOrder:      {text: "no failover to {node} for {seconds}: it was {detail}", unresolved: "To end that drain, run on {node}: mrkmctl undrain {drained}"},
+	sighting.WaitHealth:     {text: "no failover to {node} for {seconds}: its health check failed, too"},
+	sighting.WaitData:       {text: "{node} waited {seconds} for the data of {other}"},
+	sighting.WaitCloud:      {text: "{node} was active, and the cloud took {seconds} more to deliver the address there"},
+	sighting.SlowHook:       {text: "on-activate took {seconds} on {node}"},
+	sighting.HeldBack: {text: "no failover for {seconds}: {node} held the service back, because it had moved back and forth",
+		unresolved: "To fail over now: mrkmctl move {alias}"},
+	sighting.WaitHook: {text: "{node} waited {seconds} for on-inactivate on {other}",
+		again: "It recurs as long as on-inactivate takes that long on {other}. hook-timeout limits the wait"},
+	sighting.SlowTakeover: {text: "taking over took {seconds} on {node}",
+		again: "The next takeover there can be as slow. The log of the daemon there has its steps, such as the start of each unit"},
+	sighting.GivenUp: {text: "{node} was taking over for {seconds}, and did not finish",
+		again: "The log of the daemon on {node} has the steps of that takeover, such as the start of each unit"},
+
+	sighting.Changed:    {text: "{keys} had just been changed on {node}"},
+	sighting.BothActive: {text: "{node} and {other} were both active for {seconds}, and clients may have written on both", again: lookAtPath},
+	sighting.Free:       {text: "no other host was active"},
+	sighting.Unknown:    {text: "the cause is not known"},
+}
+
+// text returns the sentence of the table, or a more exact one if the cause has more to say, or less.
+func (r Reason) text() string {
+	w, isKnown := words[r.Code]
+	switch code, hasOther := r.Code, r.Other.IsValid(); {
+	case code == sighting.Unheard && r.cause.RanOn:
+		return "the daemon on {node} ran on, but {other} did not hear it"
+	case code == sighting.Crashed && r.cause.RanOn:
+		return "the daemon on {node} hung or was killed"
+	case code == sighting.Moved && !hasOther:
+		return "{user} moved it away from {node}"
+	case (code == sighting.Unserved || code == sighting.PartlyServed) && hasOther:
+		return "the client-check from {other} failed at {node}"
+	case code == sighting.Unknown && r.Node.IsValid():
+		return "{node} reported that it could not serve; why is not known without its journal"
+	case code == sighting.WaitLease && len(r.Hosts) > 0:
+		return "no failover for {seconds}: {node} had no quorum, and no vote from {hosts}"
+	case code == sighting.WaitHealth && r.Detail == "":
+		return "{node} waited {seconds} for its health check to pass"
+	case code == sighting.WaitData && r.Detail != "":
+		return w.text + "; the health check on {other} failed"
+	case (code == sighting.WaitHook || code == sighting.WaitRelease) && r.Node == r.Other:
+		return "releasing the service took {seconds} on {node}"
+	case !isKnown:
+		awaited := cause.Cause{Code: string(code), Detail: "{detail}"}.Text("{other}")
+		return "{node} waited {seconds} for " + cmp.Or(awaited, string(code))
+	}
+	return w.text
+}
+
+// namer returns how people know a host.
+type namer func(netip.Addr) string
+
+// fill returns a text with the data of a reason. What others have written stays as it is.
+func (r Reason) fill(text string, name namer, alias string) string {
+	var hosts []string
+	for _, h := range r.Hosts {
+		hosts = append(hosts, name(h))
+	}
+	user := cmp.Or(r.User, "an operator")
+	if r.From.IsValid() {
+		user += " on " + name(r.From)
 	}
 	return strings.NewReplacer(
-		"{node}", t.name(r.Node), "{other}", t.name(r.Other), "{hosts}", hosts, "{alias}", alias,
-		"{product}", r.Product, "{detail}", r.Detail,
-		"{user}", t.operator(r.User, r.From), "{keys}", strings.Join(r.Keys, ", "), "{seconds}", length,
+		"{node}", name(r.Node), "{other}", name(r.Other), "{hosts}", brief(hosts), "{alias}", alias,
+		"{product}", r.Product, "{detail}", withoutStop(r.Detail), "{user}", user, "{keys}", strings.Join(r.Keys, ", "),
+		"{seconds}", exactly(time.Duration(r.Seconds*float64(time.Second))),
 	).Replace(shell.QuoteIn(text, "{alias}", alias))
 }
 
-// short returns a reason in words, without its detail.
-func (t *timeline) short(r Reason) string {
-	w, known := words[r.Code]
-	switch {
-	case r.Code == waitLease && len(r.Hosts) > 0:
-		return t.fill("no failover for {seconds}: {node} had no quorum, and no vote from {hosts}", r, "")
-	case r.Code == waitData:
-		return t.fill(w.text+r.moreAboutData(), r, "")
-	case r.Node == r.Other && (r.Code == WaitHook || r.Code == Code(cause.WaitRelease.Code)):
-		return t.fill("releasing the service took {seconds} on {node}", r, "")
-	case r.isRecovery:
-		return t.fill("{node} waited {seconds} for its health check to pass", r, "")
-	case r.mayPrecede:
-		return w.text + " or just before"
-	case r.mayFollow:
-		return w.text + " or just afterwards"
-	case r.isNeverServed:
-		return "as far as the journals go, no host has served it yet"
-	case !known:
-		what := cause.Cause{Code: string(r.Code), Detail: r.Detail}.Text(t.name(r.Other))
-		return t.fill("{node} waited {seconds} for ", r, "") + cmp.Or(what, string(r.Code))
-	case r.Code == Unknown && r.couldNotServe:
-		return t.fill("{node} reported that it could not serve; why is not known without its journal", r, "")
-	case r.Code == Unknown && r.Node.IsValid() && !t.hasJournal(r.Node, t.now):
-		return w.text + " without the journal of " + t.name(r.Node)
-	case r.Code == Silence && r.blamesPath():
-		return t.fill("{other} did not hear {node}", r, "")
-	case r.Code == Moved && !r.Other.IsValid():
-		return t.fill("{user} moved it away from {node}", r, "")
+// short returns a reason in words, without its error or note.
+func (r Reason) short(name namer) string { return r.fill(r.text(), name, "") }
+
+// long returns a reason in words.
+func (r Reason) long(name namer) string {
+	if strings.Contains(r.text(), "{detail}") {
+		return r.short(name)
 	}
-	return t.fill(w.text, r, "")
+	return with(r.short(name), r.Detail)
 }
 
-// moreAboutData returns the end of the sentence of a wait for data.
-func (r Reason) moreAboutData() (text string) {
-	if r.hasAlternative {
-		text = " or another host"
+// isFault reports whether nobody has planned it.
+func (r Reason) isFault() bool { return words[r.Code].fault }
+
+// again returns whether a reason can happen again, and what to do, by the service as it is now; "": nothing is to say.
+func (r Reason) again(name namer, now roster.Service) string {
+	if r.cause.Remedy != "" {
+		return "Not resolved. " + withoutStop(r.cause.Remedy)
 	}
-	if r.Detail != "" {
-		text += "; the health check on {other} failed"
+	w := words[r.Code]
+	text := w.again
+	if host, isCandidate := now.Candidate(r.Node); isCandidate && r.persists(host, now) {
+		drained := " {alias}"
+		if host.AllDrained {
+			drained = ""
+		}
+		text = strings.Replace(w.unresolved, " {drained}", drained, 1)
+	} else if text == lookAtLog && host.IsAlive() && host.Healthy {
+		text = "The check on {node} passes now. " + text
 	}
-	return text
+	return r.fill(text, name, now.Name)
 }
 
-// long returns a reason in words. Of an [Unserved] it returns only the problem: no host knows what all clients got.
-func (t *timeline) long(r Reason) string {
-	if harm := r.harm(); harm != "" {
-		return harm
-	}
-	if w, known := words[r.Code]; !known || strings.Contains(w.text, "{detail}") {
-		return t.short(r)
-	}
-	return with(t.short(r), cmp.Or(r.errors.text(), r.Detail))
-}
-
-// followsRelease reports whether the host of an event had released the service a moment before.
-func (s *story) followsRelease(e *Event) bool {
-	isRelease := func(before *Event) bool { return before.Node == e.Node && before.is(journal.Inactive) }
-	return slices.ContainsFunc(during(s.events, span{e.Time.Add(-moment), e.Time}), isRelease)
-}
-
-// again returns whether a reason can happen again, by what its host has recorded since; "": nothing is to say.
-func (s *story) again(r Reason, incidentEnd time.Time) string {
-	since := func(kinds ...journal.Event) *Event {
-		return last(during(s.events, span{r.Time, forever}), func(e *Event) bool {
-			return e.Node == r.Node && (e.is(kinds...) || e.isFailure() && kinds[0] == journal.Active)
-		})
-	}
+// persists reports whether the host of a reason still has that fault.
+func (r Reason) persists(host roster.Candidate, now roster.Service) bool {
 	switch r.Code {
-	case CheckFailed, CheckChanged, ServerCrashed:
-		if e := since(journal.Healthy, journal.Unhealthy, journal.StillUnhealthy); e != nil && e.dropsCheck() {
-			return "The check on " + e.Name + " was removed at " + s.clock(e.Time) + ", while it still failed"
-		}
-		if e := since(journal.Healthy, journal.Unhealthy); e != nil && e.isRecovery() {
-			isRecovery := func(e *Event) bool { return e.Node == r.Node && e.isRecovery() }
-			resolved := "Resolved at " + s.clock(e.Time)
-			if incidentEnd.Sub(e.Time) > moment || s.followsRelease(e) { // clients have failed for longer, or a standby has less to do
-				resolved = "The check on " + e.Name + " has passed since " + s.clock(e.Time)
-			}
-			if e.run.from.After(r.Time) { // the first result of a daemon has no entry if it passes
-				resolved += " at the latest"
-			}
-			if first := selected(during(s.events, span{r.Time, forever}), isRecovery)[0]; first != e {
-				resolved = s.passedText(r, first) + ", and failed later. " + resolved
-			}
-			return resolved + ". The log of the service on " + e.Name + " may say why it failed"
-		}
-		if !s.stillFails(r.Node, since(journal.Unhealthy, journal.StillUnhealthy)) {
-			return "The log of the service on " + s.name(r.Node) + " may say why it failed"
-		}
-		if e := s.firstAfter(r, (*Event).isRecovery); e != nil {
-			return s.passedText(r, e) + ", and fails again now"
-		}
-	case Silence:
-		if n := s.nodes[r.Node]; n != nil && (n.Missing == Silent || n.Missing == NoResponse) {
-			return words[Silence].again + ". Ask again when " + s.name(r.Node) + " is back"
-		}
-	case Unheard, BothActive:
-		if s.wasOnlyDeafHost(r) {
-			return "No packet arrived at " + s.name(r.Node) + " then. It can recur until you know why: look at its cable, and at its port on the switch"
-		}
-	case ServerShutDown:
-		if pause, _ := s.commandOn(r.Node, r.Time, cause.PauseOrder); pause != nil {
-			return ""
-		}
-	case HookFailed, TakeoverFailed:
-		if e := since(journal.Active); e != nil && !e.isFailure() {
-			return "Resolved: taking over has succeeded on " + e.Name + " since then"
-		}
-		if e := s.firstAfter(r, func(e *Event) bool { return e.is(journal.Active) && !e.isFailure() }); e != nil {
-			return e.Name + " became active at " + s.clock(e.Time) + ", and taking over has failed there again since then"
-		}
-		c, isCandidate := s.service.Candidate(r.Node)
-		if !isCandidate {
-			return ""
-		}
-		if r.Code == TakeoverFailed && c.Serves() && s.lastingRecord((*record).isHarm) == nil { // it was repaired in place
-			return "Resolved: " + s.name(r.Node) + " serves it now"
-		}
-		if c.Form != roster.Rounds && c.IsAlive() && c.Role == roster.Standby {
-			return s.name(r.Node) + " is a standby again, and has not taken over since then"
-		}
-		if c.Form == roster.Rounds { // it has no --run-hook
-			return "Not resolved: on-activate has not succeeded on " + s.name(r.Node) + " since then. " + problem.RoundActivateFailed.Remedy
-		}
+	case sighting.Silent:
+		return !host.IsAlive()
+	case sighting.CheckFailed, sighting.CheckChanged:
+		return r.cause.Lasts && host.IsAlive() && !host.Healthy
+	case sighting.ServerCrashed:
+		return host.IsAlive() && !host.Healthy && !host.Drained
+	case sighting.HookFailed, sighting.TakeoverFailed:
+		return host.IsAlive() && host.Role == roster.Failed
+	case sighting.WaitOrder:
+		return r.cause.Lasts && host.IsAlive() && host.Drained && len(now.Select(roster.Candidate.Serves)) == 0
+	case sighting.HeldBack:
+		_, hasStandby := now.Standby()
+		return r.cause.Lasts && hasStandby
 	}
-	return cmp.Or(r.again, s.fill(words[r.Code].again, r, s.alias))
-}
-
-// stillFails reports whether the check of a host is known to fail now. failure is its latest entry about that, or nil. The table
-// also calls a host unhealthy that is drained or frozen, and a daemon records no first check that passes.
-func (s *story) stillFails(host netip.Addr, failure *Event) bool {
-	c, _ := s.service.Candidate(host)
-	if !c.IsAlive() || c.Healthy || s.nodes[host].Works {
-		return false
-	}
-	if failure == nil || s.nodes[host].CheckError != "" {
-		return true
-	}
-	isLater := func(away *lapse) bool { return away.from.After(failure.Time) }
-	return failure.run.lasts() && !slices.ContainsFunc(s.withdrawals(host), isLater)
-}
-
-// firstAfter returns the first event of a reason's host after it, of which something is true; nil: there is none.
-func (s *story) firstAfter(r Reason, is func(*Event) bool) *Event {
-	return s.lastOn(r.Node, s.nextOn(r.Node, r.Time, is), func(e *Event) bool { return e.Time.After(r.Time) && is(e) })
-}
-
-// isLike reports whether two reasons differ only in their times and details.
-func (r Reason) isLike(o Reason) bool {
-	if r.problem != o.problem || r.manner != o.manner && r.Detail != o.Detail { // the same text is one reason, also from a release without manners
-		return false
-	}
-	if r.Code == waitOrder && r.order() != o.order() {
-		return false
-	}
-	detailCounts := r.Code == Meanwhile || r.Code == ServerCrashed
-	return r.Code == o.Code && r.Node == o.Node && r.Other == o.Other && r.User == o.User && r.From == o.From && (!detailCounts || r.Detail == o.Detail)
-}
-
-// order returns which kind of order a host has waited for, such as "drained".
-func (r Reason) order() string {
-	kind, _, _ := strings.Cut(r.Detail, " ")
-	return kind
-}
-
-// checkSettings are the settings of an alias on which the result of its health check depends.
-var checkSettings = []string{"check", "follow", "script", "command", "ttl", "interval", "timeout", "healthy", "unhealthy", "postgres", "mysql", "redis", "program"}
-
-// checkKeys returns those keys of the configuration that change the health check of an alias.
-func checkKeys(keys []string, alias string) []string {
-	return selected(keys, func(key string) bool {
-		return slices.ContainsFunc(checkSettings, func(setting string) bool {
-			return isBelow(key, "alias."+alias+"."+setting) || isBelow(key, "health-check."+alias+"."+setting)
-		})
-	})
-}
-
-// keysOf returns the keys without those of other aliases; "" stands for all. The key of a new alias
-// stands for those below it.
-func keysOf(keys []string, alias string) (all []string) {
-	for _, key := range keys {
-		ofOther := alias != "" && isBelow(key, "alias") && !isBelow(key, "alias."+alias)
-		if !ofOther && (all == nil || !isBelow(key, all[len(all)-1])) {
-			all = append(all, key)
-		}
-	}
-	return all
-}
-
-func isBelow(key, parent string) bool { return key == parent || strings.HasPrefix(key, parent+".") }
-
-// row returns that of the problem behind the reason. It is empty if there is none.
-func (r Reason) row() problem.Row {
-	row, _ := problem.Lookup(problem.Code(r.problem))
-	return row
-}
-
-// isDelay reports whether a reason has a length: something was waited for.
-func (r Reason) isDelay() bool { return r.Seconds > 0 }
-
-// extent returns the time for which a reason is known to have kept clients out. It can be empty.
-func (r Reason) extent() span {
-	if r.isDelay() && r.Code != BothActive {
-		return span{r.Time, r.Time.Add(seconds(r.Seconds))}
-	}
-	return span{r.Time, latest(r.Time, r.until)}
-}
-
-// lapsed returns for how long a reason has kept a host from serving.
-func (r Reason) lapsed() time.Duration { return max(0, r.until.Sub(r.Time)) + r.returnedFor }
-
-// awaitsReplicas reports whether commits have waited, so that the faults of replicas are reasons, too.
-func (r Reason) awaitsReplicas() bool { return r.problem == string(dbreport.BlockedCode) }
-
-// isOrder reports whether a reason is the command of an operator.
-func (r Reason) isOrder() bool { return words[r.Code].again == ordered }
-
-// harm returns the problem of an [Unserved] in words, or "". The sentence of that code names no cause.
-func (r Reason) harm() string {
-	if r.Code != Unserved {
-		return ""
-	}
-	return withoutStop(r.Detail)
+	return false
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -23,7 +24,7 @@ type errorOnce struct {
 func newErrorOnce(findings []doctor.Finding, events []Event, reasons ...Reason) *errorOnce {
 	var all []string
 	for _, r := range reasons {
-		if r.Code == waitHealth || r.Code == waitData { // that check can have failed before the events
+		if r.Code == sighting.CheckFailed { // that check can have failed before the events
 			all = append(all, terminal.Printable(r.Detail))
 		}
 	}
@@ -33,7 +34,7 @@ func newErrorOnce(findings []doctor.Finding, events []Event, reasons ...Reason) 
 		}
 	}
 	for _, e := range events {
-		if e.is(journal.Unhealthy, journal.HookEnded, journal.Declined) {
+		if slices.Contains([]journal.Event{journal.Unhealthy, journal.HookEnded, journal.Declined}, e.Entry.Event) {
 			all = append(all, terminal.Printable(e.Entry.Error))
 		}
 	}
@@ -79,7 +80,7 @@ func (o *errorOnce) lines(all []string) (short []string) {
 // events returns the next events with shortened texts.
 func (o *errorOnce) events(all []Event) (short []Event) {
 	for _, e := range all {
-		if e.is(journal.Trouble, journal.Over, journal.State) && !o.knows(e.Text) {
+		if isProblem := e.Entry.Event == journal.Trouble || e.Entry.Event == journal.Over; isProblem && !o.knows(e.Text) {
 			o.last = "" // a problem can have an error of its own
 		}
 		e.Text = o.shorten(e.Text)

@@ -9,23 +9,17 @@ import (
 // while it lasts.
 type span struct{ from, to time.Time }
 
-var forever = time.Unix(1<<36, 0)
+var (
+	forever = time.Unix(1<<36, 0)
+	always  = span{to: forever}
+)
 
 func (s span) lasts() bool          { return !s.to.Before(forever) }
 func (s span) has(t time.Time) bool { return !t.Before(s.from) && !t.After(s.to) }
 func (s span) touches(o span) bool  { return !s.from.After(o.to) && !o.from.After(s.to) }
 
-// isMostlyIn reports whether another span has at least half of this one. A cause has to: less is a coincidence.
-func (s span) isMostlyIn(o span) bool {
-	both := s.within(o)
-	return s.touches(o) && both.to.Sub(both.from) >= s.to.Sub(s.from)/2
-}
-
 // within returns the part of the span that lies in another one. Its length is negative if there is none.
 func (s span) within(o span) span { return span{latest(s.from, o.from), earliest(s.to, o.to)} }
-
-// join returns the span from the beginning of the first one to the end of the last one.
-func (s span) join(o span) span { return span{earliest(s.from, o.from), latest(s.to, o.to)} }
 
 func (s span) widened(by time.Duration) span { return span{s.from.Add(-by), s.to.Add(by)} }
 

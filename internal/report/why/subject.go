@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
 )
@@ -58,7 +59,7 @@ func Overview(s Subject, a doctor.Assessment, h History, now time.Time) Answer {
 	answer.Problems = toDo(answer.Findings)
 	incidents := h.About(s).Incidents
 	for _, in := range incidents[max(0, len(incidents)-shownIncidents):] {
-		answer.Incidents = append(answer.Incidents, in.abridged())
+		answer.Incidents = append(answer.Incidents, in.abridged(shownEvents))
 	}
 	return answer
 }
@@ -99,9 +100,6 @@ func (h History) About(s Subject) History {
 		return h
 	}
 	h.Name = s.Name
-	if s.Kind == OfStatic {
-		h.Incidents = withLargeLosses(h.Incidents, s.Name)
-	}
 	h.Related = selected(s.TestedBy, func(alias string) bool {
 		return slices.ContainsFunc(h.Incidents, func(in Incident) bool { return in.mayHaveHarmed() && slices.Contains(in.Aliases, alias) })
 	})
@@ -110,15 +108,23 @@ func (h History) About(s Subject) History {
 			return false
 		}
 		if s.Kind == OfHost {
-			return in.node != s.Host && !slices.ContainsFunc(in.Events, func(e Event) bool { return e.Node == s.Host }) &&
-				!slices.ContainsFunc(in.Reasons, func(r Reason) bool { return r.Node == s.Host || slices.Contains(r.Hosts, s.Host) })
+			return !slices.Contains(in.hosts, s.Host)
 		}
-		return !slices.Contains(in.Aliases, s.Name) && in.listener != s.Name
+		return !slices.Contains(in.Aliases, s.Name)
 	})
-	isTold := func(p availability.Period) bool { // the outage of a service is that of each host that had a part in it
-		return slices.ContainsFunc(h.Incidents, func(in Incident) bool {
-			return p.Kind == availability.Service && slices.Contains(in.Aliases, p.Name) && in.has(p.From)
-		})
+	told := map[availability.Subject]*sighting.Track[bool]{} // the outage of a service is that of each host that had a part in it
+	for _, in := range selected(h.Incidents, func(in Incident) bool { return in.Out+in.Degraded > 0 }) {
+		for _, alias := range in.Aliases {
+			subject := availability.OfService(alias)
+			told[subject] = cmp.Or(told[subject], new(sighting.Track[bool]))
+			told[subject].Note(true, in.from, in.to)
+		}
+	}
+	isTold := func(p availability.Period) (found bool) {
+		if times := told[p.Subject]; times != nil {
+			_, found = times.At(p.From)
+		}
+		return found
 	}
 	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p availability.Period) bool { return !s.includes(p.Subject) && !isTold(p) })
 	counted := map[availability.Subject]bool{} // the uptime must not deny an outage of the sum

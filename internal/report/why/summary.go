@@ -1,7 +1,6 @@
 package why
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -12,9 +11,11 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/journal"
 )
 
 // This file has the first sentences of an explanation.
@@ -36,7 +37,7 @@ func (p *present) state() availability.State {
 
 // mayOverlookHosts reports whether a host can have the service without this one hearing of it.
 func (p *present) mayOverlookHosts() bool {
-	return p.isStateUnknown || slices.ContainsFunc(p.service.Candidates, p.isSilent)
+	return p.state() == availability.Unknown || slices.ContainsFunc(p.service.Candidates, p.isSilent)
 }
 
 func (p *present) summarize() {
@@ -52,7 +53,7 @@ func (p *present) summarize() {
 		p.sayServed(slices.DeleteFunc(active, p.service.IsSpare))
 		return
 	}
-	outages, told := p.outages(), Reason{}
+	outages, told := courseOf(p.Past, p.Alias).Outages, Reason{}
 	p.sayPause()
 	switch len(active) {
 	case 0:
@@ -66,9 +67,6 @@ func (p *present) summarize() {
 	}
 	p.sayData()
 	p.sayLastOutage(outages, told)
-	if o := last(p.unproved(), func(o *outage) bool { return !o.lasts() }); o != nil {
-		p.say("No journal proves that clients were served from %s to %s: %s.", p.clock(o.from), p.clock(o.to), p.short(o.reasons[0]))
-	}
 }
 
 // sayServed explains an alias that each healthy node serves.
@@ -86,9 +84,9 @@ func (p *present) sayServed(active []roster.Candidate) {
 }
 
 // sayVacancy explains that no host is known to be active.
-func (p *present) sayVacancy(outages []*outage) {
+func (p *present) sayVacancy(outages []sighting.Outage) {
 	silent := labels(p.service.Select(p.isSilent))
-	o := last(outages, func(o *outage) bool { return o.lasts() })
+	change := last(p.entries[p.Alias], func(e *entry) bool { return e.is(journal.Active, journal.Inactive) })
 	switch {
 	case p.state() == availability.Degraded:
 		p.say("No host has finished taking over %s.", p.Alias)
@@ -96,41 +94,19 @@ func (p *present) sayVacancy(outages []*outage) {
 		p.say("This host hears of no host on which %s is active. %s may be active: it does not respond.", p.Alias, silent[0])
 	case len(silent) > 1:
 		p.say("This host hears of no host on which %s is active. %s may be active: they do not respond.", p.Alias, strings.Join(silent, " or "))
-	case p.isStateUnknown:
+	case p.state() == availability.Unknown:
 		p.say("This host hears of no host on which %s is active.", p.Alias)
-	case o != nil && !o.unsure && (!o.atMost || p.vacantSince(o).After(o.from)): // a last sign of life dates no release
-		p.say("%s has been active on no host %s.", p.Alias, p.since(p.vacantSince(o)))
+	case change != nil && change.is(journal.Inactive) && len(missing(p.Nodes)) == 0:
+		p.say("%s has been active on no host %s.", p.Alias, p.since(change.Time))
 	default:
 		p.say("%s is active on no host.", p.Alias)
 	}
-	switch {
-	case o == nil, silent != nil && (o.reasons[0].Code == Silence || o.reasons[0].Code == Unknown):
-	case o.reasons[0].Code == Unknown && !o.reasons[0].Node.IsValid(): // no journal has a host that served it
-	case o.unsure: // other hosts may have served since
-		p.say("As far as this host knows, %s was served last at %s: %s.", p.Alias, p.clock(cmp.Or(o.continues, o).from), p.long(o.reasons[0]))
-	case silent != nil:
-		p.say("As far as this host knows, %s has counted as down since %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
-	case o.reasons[0].isSampled, o.atMost:
-		p.say("%s was last known to work at %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
-	default:
-		p.say("%s has counted as down since %s: %s.", p.Alias, p.clock(o.from), p.long(o.reasons[0]))
+	if len(outages) == 0 {
+		return
 	}
-}
-
-// vacantSince returns when the last host released the service. Its outage can begin before that,
-// or after it if a host has served clients without becoming active.
-func (p *present) vacantSince(o *outage) time.Time {
-	since := o.from
-	isUnfinished := func(t *tenure) bool { return t.took != nil && t.active == nil }
-	for _, t := range selected(p.tenures, isUnfinished) {
-		since = earliest(since, t.from)
+	if o := outages[len(outages)-1]; o.Lasts && o.Causes[0].Saw.Code != sighting.Unknown {
+		p.say("%s was last known to work at %s: %s.", p.Alias, p.clock(o.From), withoutStop(reasonOf(o.Causes[0]).long(p.name)))
 	}
-	for _, t := range p.tenures {
-		if !t.lasts() && !isUnfinished(t) {
-			since = latest(since, t.to)
-		}
-	}
-	return since
 }
 
 // sayProspects explains who takes over a duty that no host has, and what that waits for.
@@ -176,7 +152,7 @@ func (p *present) sayProspects() {
 // sayActive explains the host that has the duty. It returns the reason that it has named.
 func (p *present) sayActive(c roster.Candidate) (told Reason) {
 	n, where := p.report(c), fmt.Sprintf("%s (%s)", c.Label(), c.Address)
-	t := last(p.tenures, func(t *tenure) bool { return t.node == c.Address && t.lasts() })
+	t := p.takeoverOf(p.Alias, c.Address)
 	if !p.works(c) && !c.Serves() && n.CheckError != "" {
 		p.say("%s does not work: %s, which is active, is %s.", p.Alias, c.Label(), p.health(c))
 	}
@@ -189,30 +165,30 @@ func (p *present) sayActive(c roster.Candidate) (told Reason) {
 		p.say("%s is active on %s, as far as this host knows: %s does not respond.", p.Alias, where, c.Label())
 	case c.Role == roster.Starting:
 		p.say("%s.", with(c.Label()+" is taking over "+p.Alias, p.attempt(c)))
-	case t == nil || t.active == nil:
+	case t.active == nil:
 		p.say("%s is active on %s.", p.Alias, where)
 	default:
 		p.say("%s has been active on %s %s.", p.Alias, where, p.since(t.active.Time))
 	}
-	p.sayReach(c, t)
-	if t == nil || t.took == nil {
+	p.sayReach(c, t.active)
+	if t.first() == nil {
 		return told
 	}
 	verb := "took over"
 	if c.Role == roster.Starting {
 		verb = "takes over"
 	}
-	if told = p.whyTaken(t); told.Code == Unknown {
-		p.say("%s %s, and %s.", c.Label(), verb, p.long(told))
+	if told = whyTaken(p.Past, t.first()); told.Code == sighting.Unknown {
+		p.say("%s %s, and %s.", c.Label(), verb, withoutStop(told.long(p.name)))
 	} else {
-		p.say("%s %s because %s.", c.Label(), verb, p.long(told))
+		p.say("%s %s because %s.", c.Label(), verb, withoutStop(told.long(p.name)))
 	}
-	p.sayOverlaps(t)
+	p.sayOverlap(c.Address, t.first().Time)
 	return told
 }
 
-// sayReach explains what keeps clients from the active host. t is its tenure, or nil.
-func (p *present) sayReach(c roster.Candidate, t *tenure) {
+// sayReach explains what keeps clients from the active host. active is the entry of its takeover, or nil.
+func (p *present) sayReach(c roster.Candidate, active *entry) {
 	n := p.report(c)
 	if n.Unreachable != "" {
 		p.say("A VIRTUAL IP IS CUT OFF THERE: %s.", n.Unreachable)
@@ -223,33 +199,31 @@ func (p *present) sayReach(c roster.Candidate, t *tenure) {
 	if len(n.Contested) > 0 {
 		p.say("CLIENTS MAY REACH ANOTHER MACHINE, which has %v, too.", n.Contested[0].Address)
 	}
-	if t != nil {
-		if d := last(t.doubts, (*lapse).lasts); d != nil {
-			p.say("CLIENTS MAY NOT ARRIVE THERE: %s at %s, and no journal proves that they were served since then.", p.short(d.why), p.clock(d.from))
-		}
+	if active == nil || !active.Undelivered {
+		return
 	}
-	switch {
-	case t == nil || t.active == nil || !t.active.Entry.Undelivered:
-	case t.delivered == nil:
+	isDelivery := func(e *entry) bool { return e.is(journal.Delivered) && !e.Time.Before(active.Time) }
+	if e := p.latestOn(c.Address, isDelivery); e != nil {
+		p.say("The cloud has delivered the address there since %s, %s later.", p.clock(e.Time), exactly(e.Time.Sub(active.Time)))
+	} else {
 		p.say("CLIENTS DO NOT ARRIVE THERE YET: the cloud has not confirmed that it delivers the address to %s.", c.Label())
-	default:
-		p.say("The cloud has delivered the address there since %s, %s later.", p.clock(t.from), exactly(t.from.Sub(t.active.Time)))
 	}
 }
 
-// sayOverlaps reports that another host was active during this tenure.
-func (p *present) sayOverlaps(t *tenure) {
-	all := selected(p.overlaps(), func(r Reason) bool { return (r.Node == t.node || r.Other == t.node) && t.has(r.Time) })
-	if len(all) == 0 {
+// sayOverlap reports that another host was active, too, since a host took over.
+func (p *present) sayOverlap(host netip.Addr, since time.Time) {
+	for _, c := range slices.Backward(p.Past.Causes) {
+		isOwn := c.Saw.Subject == availability.OfService(p.Alias) && (c.Saw.Host == host || c.Saw.Other == host)
+		if c.Saw.Code != sighting.BothActive || !isOwn || c.To.Before(since) {
+			continue
+		}
+		other := c.Saw.Host
+		if other == host {
+			other = c.Saw.Other
+		}
+		p.say("%s was active, too, from %s to %s. Clients may have written on both.", p.name(other), p.clock(c.From), p.clock(c.To))
 		return
 	}
-	both := all[len(all)-1]
-	other := both.Node
-	if other == t.node {
-		other = both.Other
-	}
-	p.say("%s was active, too, from %s to %s. Clients may have written on both.",
-		p.name(other), p.clock(both.Time), p.clock(both.Time.Add(seconds(both.Seconds))))
 }
 
 // sayFuture explains what happens if the active host dies, and whether the duty returns by itself.
@@ -268,7 +242,7 @@ func (p *present) sayFuture(c roster.Candidate) {
 
 // isCloudSilent reports whether a cloud moves the address of the alias, and cannot be asked.
 func (p *present) isCloudSilent() bool {
-	return slices.ContainsFunc(p.events, func(e *Event) bool { return e.Entry.Undelivered }) &&
+	return slices.ContainsFunc(p.entries[p.Alias], func(e *entry) bool { return e.Undelivered }) &&
 		slices.ContainsFunc(p.findings, func(f doctor.Finding) bool { return f.Code == problem.CloudSilent.Code })
 }
 
@@ -279,9 +253,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 		return
 	}
 	better := all[max(0, slices.IndexFunc(all, func(o roster.Candidate) bool { return o.Readiness == roster.Ready }))]
-	circling := last(p.events, func(e *Event) bool {
-		return e.Node == c.Address && (e.isTakeover() || e.Entry.Cause.Is(cause.Circling))
-	})
+	circling := p.latestOn(c.Address, func(e *entry) bool { return e.isTakeover() || e.Cause.Is(cause.Circling) })
 	switch n := p.report(c); {
 	case isBarred(better):
 		p.say("%s has a better priority, but %s.", better.Label(), barredWords(better))
@@ -289,7 +261,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 		p.say("%s has a better priority: it takes over again as soon as it is healthy.", better.Label())
 	case n.Missing != 0: // only the active host knows its preempt
 	case n.Preempt > 0 && circling != nil && !circling.isTakeover():
-		p.say("%s has a better priority, but the service moved in a circle: it does not leave %s by itself until %s after its takeover.", better.Label(), c.Label(), circling.Entry.Cause.Detail)
+		p.say("%s has a better priority, but the service moved in a circle: it does not leave %s by itself until %s after its takeover.", better.Label(), c.Label(), circling.Cause.Detail)
 	case n.Preempt > 0:
 		p.say("%s has a better priority: it takes over again after it has been healthy for %s.", better.Label(), spell(seconds(n.Preempt)))
 	case better.Readiness == roster.Ready:
@@ -300,39 +272,27 @@ func (p *present) sayReturn(c roster.Candidate) {
 }
 
 // sayLastOutage says how long clients were out the last time, and what the sentences before lack of its reasons.
-func (p *present) sayLastOutage(outages []*outage, told Reason) {
-	o := last(outages, func(o *outage) bool { return !o.lasts() && !o.unsure && !o.outlastsWatch })
-	if o == nil || p.goesOn(o) {
-		return
-	}
-	before, reasons := "", []string{}
-	if outages[len(outages)-1].lasts() {
-		before = "Before that, "
-	}
-	if p.lacksBeginning(o) && o.atMost { // neither end is known
-		p.say("%s%s was down around %s. For how long, and why, is in the missing journal of %s.", before, p.Alias, p.clock(o.to), p.name(o.reasons[0].Node))
-		return
-	}
-	for _, r := range p.outageIncident(o, nil).Reasons {
-		switch {
-		case r.isLike(told), r.Code == Unknown, len(reasons) == 2:
-		case r.Code == Meanwhile:
-			reasons = append(reasons, r.Detail)
-		default:
-			reasons = append(reasons, cmp.Or(r.harm(), p.short(r)))
+func (p *present) sayLastOutage(outages []sighting.Outage, told Reason) {
+	before := ""
+	for _, o := range slices.Backward(outages) {
+		if o.Lasts {
+			before = "Before that, "
 		}
+		if o.Lasts || o.Time(availability.Down) == 0 {
+			continue
+		}
+		var reasons []string
+		for _, c := range o.Causes {
+			r := reasonOf(c)
+			if isTold := r.Code == told.Code && r.Node == told.Node; !isTold && r.Code != sighting.Unknown && len(reasons) < 2 {
+				reasons = append(reasons, withoutStop(r.short(p.name)))
+			}
+		}
+		length := bounded(o.Time(availability.Down), o.Time(availability.Unknown) >= moment)
+		text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, length, p.clock(o.To))
+		p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), shell.Word(p.Alias))
+		return
 	}
-	text := fmt.Sprintf("%s%s was down for %s, until %s", before, p.Alias, bounded(o.length(p.now), false, p.mayBeShorter(o)), p.clock(o.to))
-	if isSampled := p.hasGlitches(o.span); isSampled || p.mayBeLonger(o) {
-		text = fmt.Sprintf("%s%s was down for %s, around %s", before, p.Alias, bounded(o.certain(p.now), true, isSampled || p.mayBeShorter(o)), p.clock(o.to))
-	}
-	p.say("%s. All outages: mrkmctl why %s --since 7d", with(text, strings.Join(reasons, "; ")), shell.Word(p.Alias))
-}
-
-// goesOn reports whether the service has been down since well before the end that the journals give an outage.
-// The wait for a dead host makes the other journals seconds older than the state.
-func (p *present) goesOn(o *outage) bool {
-	return p.news != nil && p.news.State == availability.Down && !p.news.Since.IsZero() && o.to.Sub(p.news.Since) > moment
 }
 
 func isBarred(c roster.Candidate) bool { return barredWords(c) != "" }

@@ -96,10 +96,7 @@ func writeHosts(b *strings.Builder, hosts []About) {
 func writeIncidents(b *strings.Builder, all []Incident, clock func(time.Time) string) {
 	for _, in := range all {
 		fmt.Fprintf(b, "  %s  %s", clock(in.Begin), in.Title)
-		switch {
-		case len(in.Causes) > 0 && in.Times > 1: // the others can have had the same cause, or differ in its details
-			b.WriteString(": first, " + in.Causes[0])
-		case len(in.Causes) > 0:
+		if len(in.Causes) > 0 && !strings.Contains(in.Title, in.Causes[0]) {
 			b.WriteString(": " + causesInLine(in))
 		}
 		b.WriteString("\n")

@@ -1,18 +1,15 @@
 // Package why explains which node is active for an alias, what happened, and what would happen next.
-// It reads no clock and sends no request.
+// It reads no clock, sends no request, and decides nothing about what clients got.
 //
-// The present is a view of [doctor.Assessment]. The past comes from the journals, in these steps:
+// The present is a view of [doctor.Assessment], and the past is a view of [sighting.Past]:
 //
-//	timeline.go, states.go           all entries in one order, with the runs of each daemon and the states that it recorded
-//	tenure.go, seen.go, story.go     who was active when, joined by the references that hosts recorded
-//	outage.go, removal.go, harm.go   when clients were not served
-//	unseen.go, halts.go              which parts of that nobody knows, and when no daemon ran
-//	disputes.go, unrecorded.go       such parts in a partition, and beside a missing journal
-//	incident.go, hosts.go, ended.go  incidents, with coded reasons, and how problems ended
-//	lanes.go, uptime.go              what clients got at each time, and the sums of that
-//	history.go, chronicle.go         all of it for mrkmctl why --since, and for the page
+//	why.go, summary.go, about.go, …   the present of an alias; subject.go has that of all else
+//	incident.go, reason.go            each outage, with its causes
+//	notices.go                        the causes that harmed no client
+//	uptime.go, lanes.go               the states of each subject, summed up and drawn
+//	history.go, chronicle.go          all of it for mrkmctl why --since, and for the page
 //
-// Sentences are made last, in reason.go and words.go. What no host has recorded is "not known".
+// The entries of journals only tell the story, in events.go, and name the latest takeover.
 package why
 
 import (
@@ -23,6 +20,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 )
@@ -34,6 +32,8 @@ type Facts struct {
 	Assessment doctor.Assessment
 	Voters     []netip.Addr
 	Nodes      []Node // all members: the alias may have been on any of them
+	// Past reaches back to the latest outage of the alias.
+	Past sighting.Past
 	// Excluded is why this host takes no part in the cluster, and what to do; "" if it does.
 	Excluded string
 }
@@ -67,10 +67,11 @@ func (a Answer) WithNote(note string) Answer {
 	return a
 }
 
-// present is an alias now, with its story.
+// present is an alias now.
 type present struct {
-	*story
+	*timeline
 	Facts
+	service  roster.Service
 	findings []doctor.Finding
 	news     *doctor.Verdict // see [Answer.News]
 	summary  []string
@@ -79,8 +80,7 @@ type present struct {
 // Explain returns the explanation.
 func Explain(f Facts) Answer {
 	service, _ := f.Assessment.Service(f.Alias)
-	p := &present{story: newTimeline(f.Nodes, f.Now).story(f.Alias, service.Service), Facts: f, findings: f.Assessment.About(service, f.Voters)}
-	p.isStateUnknown = p.state() == availability.Unknown
+	p := &present{timeline: newTimeline(f.Nodes, f.Now), Facts: f, service: service.Service, findings: f.Assessment.About(service, f.Voters)}
 	p.news = f.Assessment.News(func(s availability.Subject) bool { return s == availability.OfService(f.Alias) })
 	a := Answer{Kind: OfAlias, Name: f.Alias, Alias: f.Alias, Active: []netip.Addr{}, Findings: p.findings, Problems: toDo(p.findings), Events: p.latestEvents(), Nodes: []About{}}
 	for _, c := range service.Candidates {
@@ -101,23 +101,21 @@ func (p *present) report(c roster.Candidate) *Node {
 	return cmp.Or(p.nodes[c.Address], &Node{Address: c.Address, Missing: NotAsked})
 }
 
+// latestOn returns the latest entry of a host about the alias of which something is true, or nil.
+func (p *present) latestOn(host netip.Addr, is func(*entry) bool) *entry {
+	return last(p.entries[p.Alias], func(e *entry) bool { return e.host == host && is(e) })
+}
+
 // latestEvents returns the events of the last change of the duty, and all later ones.
-func (s *story) latestEvents() []Event {
-	var from time.Time
-	if t := last(s.tenures, func(t *tenure) bool { return t.active != nil }); t != nil && t.lasts() {
-		from = t.began()
-	} else if t != nil {
-		from = t.to
+func (p *present) latestEvents() []Event {
+	all := p.events(always, []string{p.Alias}, func(host netip.Addr) bool { return isHostOf(p.service, host) })
+	first := len(all) - 1
+	for first > 0 && statesOfHosts[all[first].Entry.Event] == "" {
+		first--
 	}
 	// What led to it came shortly before, and after an earlier change was complete.
-	for _, e := range slices.Backward(during(s.events, span{to: from.Add(-1)})) {
-		if e.is(journal.Active) || from.Sub(e.Time) > together {
-			break
-		}
-		if e.Text != "" {
-			from = e.Time
-		}
+	for first > 0 && all[first-1].Entry.Event != journal.Active && all[first].Time.Sub(all[first-1].Time) <= together {
+		first--
 	}
-	all := s.lines(span{from, forever})
-	return all[max(0, len(all)-maxEvents):]
+	return all[max(0, first, len(all)-maxEvents):]
 }

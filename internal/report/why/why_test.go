@@ -72,7 +72,7 @@ func TestHistory(t *testing.T) {
 		if t.Name() == "TestHistory/hook-failed" {
 			wantInManual(t, "$ mrkmctl why ledger --since 03:00\n"+got)
 		}
-		taken := Chart(Past{Nodes: s.Nodes, Now: s.Now}).Taken
+		taken := Chart(Inquiry{Past: Witnessed(s.Nodes, time.Time{}, s.Now), Nodes: s.Nodes}).Taken
 		for _, alias := range slices.Sorted(maps.Keys(taken)) {
 			got += fmt.Sprintf("\n%s: active on %s since %s, because %s\n", alias, taken[alias].Node, taken[alias].Time.Format(time.TimeOnly), taken[alias].Why)
 		}
@@ -119,11 +119,12 @@ type script struct {
 func (s *script) facts() Facts {
 	s.hosts[0].Facts.Voters = s.Voters
 	s.Assessment = doctor.Assess(doctor.Cluster{Hosts: s.hosts, Services: []roster.Service{s.service}, Voting: s.Voters})
+	s.Past = Witnessed(s.Nodes, time.Time{}, s.Now)
 	return s.Facts
 }
 
-func (s *script) past() Past {
-	p := Past{Now: s.Now, Since: s.at("03:00:00"), Alias: s.Alias, Nodes: s.Nodes}
+func (s *script) past() Inquiry {
+	p := Inquiry{Past: Witnessed(s.Nodes, s.at("03:00:00"), s.Now), Alias: s.Alias, Nodes: s.Nodes}
 	if s.Alias != "" {
 		p.Services = []roster.Service{s.service}
 	}
@@ -350,12 +351,6 @@ func TestShortHistoryNamesLastingCause(t *testing.T) {
 		if got := reviewOf(t, name).Short(); !strings.Contains(got, want) {
 			t.Errorf("%s lacks %q:\n%s", name, want, got)
 		}
-	}
-}
-
-func TestLastingCauseOfRepeatedOutages(t *testing.T) {
-	if in := reviewOf(t, "second-outage-changes-its-error").Incidents[0]; in.Causes[in.Lasting] != "timeout" {
-		t.Errorf("it is number %d of %q", in.Lasting, in.Causes)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/report/journal"
 )
@@ -29,28 +30,30 @@ var ofDuties = map[journal.Event]string{
 	journal.Chosen:       "follow passes", journal.NotChosen: "follow no longer passes",
 }
 
-// sentence returns what an event means; "": people do not need it.
-func (t *timeline) sentence(event *Event) string {
-	e := event.Entry
+// sentence returns what an entry means for some aliases, or for all; "": people do not need it.
+func (t *timeline) sentence(e *entry, aliases []string) string {
 	why := cmp.Or(e.Cause.Text(t.name(e.Cause.Node)), e.Why)
-	if e.Event == journal.Inactive && e.Cause.Is(cause.Superseded) {
+	switch {
+	case e.is(journal.Inactive) && e.Cause.Is(cause.Superseded):
 		return with("released the VIP", why)
-	}
-	if event.dropsCheck() {
+	case e.is(journal.Healthy) && e.Reason == journal.Unchecked:
 		return "the failing health check was removed"
 	}
 	switch e.Event {
 	case journal.Started:
-		return startText(event.run.previous)
+		if e.followsCrash {
+			return "the daemon started; the one before was killed, or the host lost power"
+		}
+		return "the daemon started"
 	case journal.Stopped:
 		return with("the daemon stopped", why)
 	case journal.Reloaded:
 		if e.Error != "" {
 			return with("the new configuration was refused", e.Error)
 		}
-		return reloadText(keysOf(e.Keys, ""))
+		return reloadText(e.Entry, aliases)
 	case journal.Commanded:
-		if event.endsMove() { // the reason of the takeover says that
+		if e.Reason == cause.MoveOrder.End() { // the reason of the takeover says that
 			return ""
 		}
 		return with(t.operator(e.User, e.From)+" "+e.Why, e.Error)
@@ -62,11 +65,11 @@ func (t *timeline) sentence(event *Event) string {
 		}
 		return fmt.Sprintf("sees that %s is %s", t.name(e.Peer), e.Status)
 	case journal.Active:
-		return activeText(e)
+		return activeText(e.Entry)
 	case journal.HookEnded:
-		return hookText(e)
+		return hookText(e.Entry)
 	case journal.TestedSilent:
-		return t.silentTestText(event)
+		return t.silentTestText(e.Entry)
 	case journal.Stalled:
 		return "the daemon stood still for " + exactly(seconds(e.Seconds))
 	case journal.Attention, journal.Copying, journal.Unpublished:
@@ -76,7 +79,7 @@ func (t *timeline) sentence(event *Event) string {
 	case journal.ServerKilled:
 		return with("the daemon killed the database server", why)
 	case journal.ServerEnded:
-		return cmp.Or(e.Problem().Words(event.Name, "").Text(), e.Why)
+		return cmp.Or(e.Problem().Words(t.name(e.host), "").Text(), e.Why)
 	case journal.Trouble:
 		return e.Why
 	case journal.Over: // the host does not know whether anything was repaired
@@ -97,15 +100,19 @@ func (t *timeline) operator(user string, from netip.Addr) string {
 	return user
 }
 
-// startText returns the words for a start. before is the run that came before it, or nil.
-func startText(before *run) string {
-	if before != nil && before.crashed {
-		return "the daemon started; the one before " + killed
+// silentTestText returns what a tester has found while it did not hear the active host.
+func (t *timeline) silentTestText(e *journal.Entry) string {
+	text := "does not hear " + t.name(e.Peer) + ", and the client-check "
+	switch availability.ParseState(e.Status) {
+	case availability.Up:
+		return text + "passes"
+	case availability.Down:
+		return with(text+"fails", e.Error)
 	}
-	return "the daemon started"
+	return ""
 }
 
-func activeText(e journal.Entry) string {
+func activeText(e *journal.Entry) string {
 	switch {
 	case e.Reason == "reassert":
 		return "confirms that it is active, because another host was active meanwhile"
@@ -115,8 +122,22 @@ func activeText(e journal.Entry) string {
 	return "active"
 }
 
-func reloadText(keys []string) string {
-	if len(keys) == 0 {
+// reloadText returns the keys that a reload has changed, without those of other aliases. The key
+// of a new alias stands for those below it.
+func reloadText(e *journal.Entry, aliases []string) string {
+	isBelow := func(key, parent string) bool { return key == parent || strings.HasPrefix(key, parent+".") }
+	var keys []string
+	for _, key := range e.Keys {
+		isOwn := func(alias string) bool { return isBelow(key, "alias."+alias) }
+		isOfOther := len(aliases) > 0 && isBelow(key, "alias") && !slices.ContainsFunc(aliases, isOwn)
+		if !isOfOther && (keys == nil || !isBelow(key, keys[len(keys)-1])) {
+			keys = append(keys, key)
+		}
+	}
+	if e.Keys == nil && e.Why != "" { // an early release has them only in words
+		keys = []string{e.Why}
+	}
+	if keys == nil {
 		return ""
 	}
 	return "the configuration was changed: " + strings.Join(keys, ", ")
@@ -128,7 +149,7 @@ func hookName(status string) string {
 }
 
 // hookText returns how a hook ended.
-func hookText(e journal.Entry) string {
+func hookText(e *journal.Entry) string {
 	name, took := hookName(e.Status), fmt.Sprintf("after %.1f s", e.Seconds)
 	switch e.Outcome {
 	case "ok":
@@ -162,12 +183,7 @@ func stamp(now, t time.Time, tenths bool) string {
 	return t.Format(layout)
 }
 
-func (t *timeline) clock(at time.Time) string {
-	if t.zoned {
-		return stamp(t.now, at, false) + at.Local().Format(" MST")
-	}
-	return stamp(t.now, at, false)
-}
+func (t *timeline) clock(at time.Time) string { return stamp(t.now, at, false) }
 
 // since returns a time and how long ago it is.
 func (t *timeline) since(at time.Time) string {
@@ -190,6 +206,8 @@ func spell(d time.Duration) string {
 // exactly returns a duration for people who count seconds.
 func exactly(d time.Duration) string {
 	switch {
+	case d > 0 && d < 50*time.Millisecond:
+		return fmt.Sprintf("%d ms", max(1, d.Milliseconds()))
 	case d < 10*time.Second:
 		return fmt.Sprintf("%.1f s", d.Seconds())
 	case d < 2*time.Minute:

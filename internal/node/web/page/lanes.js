@@ -9,14 +9,14 @@ import { count } from './parts.js';
 const words = {
   'not-chosen': 'not the primary', 'wait-choice': 'waits for a primary',
   'check-failed': 'check fails', 'check-changed': 'check fails', 'link-down': 'link down', diverted: 'address elsewhere', unheard: 'not heard',
-  stalled: 'stood still', crashed: 'killed, or no power', 'power-lost': 'killed, or no power', stopped: 'daemon stopped', 'host-removed': 'removed',
+  stalled: 'stood still', crashed: 'killed, or no power', 'power-lost': 'no power', stopped: 'daemon stopped', 'host-removed': 'removed',
   'alias-removed': 'removed', 'service-died': 'service died', 'hook-failed': 'hook failed', 'takeover-failed': 'takeover failed', unknown: 'does not serve',
   'wait-hook': 'waits for a hook', 'wait-release': 'waits for the release', 'wait-order': 'drained or frozen', 'wait-health': 'waits for its service',
   'wait-obstacle': 'waits', 'wait-kernel': 'waits for a sign of life', 'wait-neighbours': 'waits for the address', 'wait-lease': 'waits for the lease',
   'wait-hosts': 'waits for other hosts',
   'wait-rounds': 'waits for its rounds', 'wait-data': 'waits for data', 'wait-commit': 'waits for a commit', 'wait-silence': 'waits for a sign of life',
 };
-const states = { unknown: 'unknown', idle: 'not active', starting: 'takes over', stopping: 'releases', split: 'two hosts active' };
+const states = { unknown: 'unknown', idle: 'not active', starting: 'takes over' };
 
 function label(s) {
   if (s.state === 'out') return `down ${length(s.end - s.begin)}`;
@@ -38,6 +38,13 @@ function stretches(lane, from, to) {
   const all = [{ begin: -Infinity }, ...(lane || []).map(s => ({ ...s, begin: Date.parse(s.from) }))];
   return all.map((s, i) => ({ ...s, state: s.state || 'unknown', begin: Math.max(s.begin, from), end: Math.min(all[i + 1]?.begin ?? to, to) }))
     .filter(s => s.end > s.begin);
+}
+
+// totals returns for how many milliseconds a lane has each state between two times.
+export function totals(lane, from, to) {
+  const sums = { served: 0, out: 0, degraded: 0, unknown: 0 };
+  for (const s of stretches(lane, from, to)) sums[s.state] += s.end - s.begin;
+  return sums;
 }
 
 const percent = (part, whole) => `${(100 * part / whole).toFixed(2)}%`;

@@ -1,9 +1,9 @@
 // What happened: outages, takeovers, and the problems of hosts.
 
 import { h } from './dom.js';
-import { model, matches, route } from './model.js';
+import { model, changed, matches, route } from './model.js';
 import { ago, clock, moment } from './time.js';
-import { card, copy, count, fold, icon, sentences, word } from './parts.js';
+import { card, copy, count, fold, icon, sentences, shortened, word } from './parts.js';
 import { picture } from './lanes.js';
 
 // The address of an incident has its subject and when it began. A link in a ticket works on every host.
@@ -21,6 +21,21 @@ function linked() {
   return fitting.find(i => address(i) === `${name}@${at}`) || fitting.find(i => second(i) === at) || fitting[0];
 }
 
+const firstLines = 50;
+const id = i => `${address(i)} ${i.reasons[0]?.code || i.title}`;
+
+// told returns an incident with its events and its picture. It asks the host for them, and again with each new timeline.
+const stories = new Map();
+function told(i) {
+  const kept = stories.get(id(i)) || {};
+  if (!kept.running && kept.made !== model.past.made) {
+    stories.set(id(i), Object.assign(kept, { running: true, made: model.past.made }));
+    fetch('story?' + new URLSearchParams({ begin: i.begin, title: i.title })).then(response => response.json())
+      .then(story => { kept.story = story; }, () => {}).finally(() => { kept.running = false; changed(); });
+  }
+  return kept.story || i;
+}
+
 const who = e => [e.name, e.entry.alias].filter(Boolean).join(', ');
 const what = e => e.text + (e.again ? ` (${e.again + 1} times)` : '');
 const when = i => i.end ? moment(i.begin) : ['since ', moment(i.begin)];
@@ -36,7 +51,7 @@ const causes = i => i.causes.map((text, k) => h('p', h('span.quiet', k ? 'Then: 
 function story(i) {
   return h('div.story', causes(i), i.picture && picture(i),
     h('ol.events', i.events.map(e => h('li', moment(e.time, true), ' ', h('b', who(e)), ' ', h('span', what(e))))),
-    i.omitted && h('p.quiet', `and ${count(i.omitted, 'more event')} like these`),
+    i.omitted && h('p.quiet', `and ${count(i.omitted, 'later event')}`),
     i.again.length > 0 && h('p.remedy', sentences(i.again.join('. ') + '.', i.commands)),
     h('p.actions', copy(asText(i), 'Copy as text'), h('a', { href: link(i) }, 'Link to this'),
       i.end && i.end !== i.begin && h('span.quiet', 'Until ', moment(i.end))));
@@ -44,7 +59,7 @@ function story(i) {
 
 function mark(i) {
   if (i.out > 0) return icon('failed', 'outage');
-  return i.reasons.length > 0 && i.picture && !i.unsure ? icon('moving', 'takeover') : icon('doubtful', 'problem');
+  return i.reasons.length > 0 && i.aliases.length > 0 && !i.unsure && !i.degraded ? icon('moving', 'takeover') : icon('doubtful', 'problem');
 }
 
 // ending tells what is over from what lasts. Of a single event, neither is known.
@@ -52,27 +67,28 @@ const ending = i => i.end ? i.end !== i.begin && h('span.tag', 'over') : h('span
 
 // list shows incidents as lines that open. first is open from the start.
 export function list(incidents, first) {
-  return h('ol.incidents', incidents.map(i => fold(`${address(i)} ${i.reasons[0]?.code || i.title}`,
-    [mark(i), h('span.when', moment(i.begin)), h('span.what', h('b', i.title), ' ', ending(i), ' ', h('span.quiet', i.causes[0]))],
-    () => story(i), i === first)));
+  const [shown, more] = shortened('incidents', incidents, firstLines);
+  return [h('ol.incidents', shown.map(i => fold(id(i),
+    [mark(i), h('span.when', moment(i.begin)), h('span.what', h('b', i.title), ' ', ending(i), ' ', !i.title.includes(i.causes[0]) && h('span.quiet', i.causes[0]))],
+    () => story(told(i)), i === first))), more];
 }
 
 // worst returns the latest outage, or else the latest takeover that had a cause.
 function worst(incidents) {
-  const pictured = incidents.filter(i => i.picture);
-  return pictured.find(i => i.out > 0 || i.unsure) || pictured.find(i => i.reasons.length > 0 && i.reasons[0].code !== 'free');
+  const pictured = incidents.filter(i => i.aliases.length > 0 && i.reasons.length > 0);
+  return pictured.find(i => i.out > 0 || i.unsure) || pictured.find(i => i.reasons[0].code !== 'free');
 }
 
 // latest shows that incident as a card.
 export function latest(incidents) {
   const i = worst(incidents);
-  return i && card('outage', h('a', { href: link(i) }, i.title), h('span.quiet', when(i), i.end && `, ${ago(i.end)}`), causes(i), picture(i));
+  return i && card('outage', h('a', { href: link(i) }, i.title), h('span.quiet', when(i), i.end && `, ${ago(i.end)}`), causes(i), told(i).picture && picture(told(i)));
 }
 
 function chosen() {
   const { name, at } = route(), i = linked();
-  if (i) return card('outage', i.title, h('span.quiet', when(i)), story(i));
-  return h('p.card.empty', 'This is not among the latest incidents. On a host: ', h('code', `mrkmctl why ${name === 'hosts' || name.includes('/') ? 'all' : word(name)} --since ${word(at)}`));
+  if (i) return card('outage', i.title, h('span.quiet', when(i)), story(told(i)));
+  return h('p.card.empty', 'This is not among the latest incidents. On a host: ', h('code', `mrkmctl why ${name === 'hosts' || name.includes('/') ? 'all' : word(name)} --at ${word(at)}`));
 }
 
 export function outages() {

@@ -4,12 +4,12 @@ import { h } from './dom.js';
 import { model, matches } from './model.js';
 import { clock, length, now } from './time.js';
 import { chips, kindOf, levelIcon, byLevel, serviceLink, shortened, stateCell, states } from './parts.js';
-import { track } from './lanes.js';
+import { totals, track } from './lanes.js';
 import { listenerRow, listenerNames } from './listeners.js';
 
 const firstRows = 40;
 
-// ranges are the times that a bar can span. The chronicle has an uptime for each key.
+// ranges are the times that a bar can span.
 const ranges = {
   '1m': { name: '1 min', ms: 60e3 }, '1h': { name: '1 h', ms: 3600e3 }, '24h': { name: '24 h', ms: 24 * 3600e3 }, '30d': { name: '30 d', ms: 30 * 24 * 3600e3 },
 };
@@ -51,24 +51,26 @@ function takeover(service) {
   return isActive && `${last.node} took over at ${clock(last.time)}, because ${last.why}`;
 }
 
-// uptime returns the share of the known time in which a service was not down.
-function uptime(u) {
-  if (typeof u?.percent !== 'number') return h('span.quiet', { title: 'No journal has this time' }, '–');
-  const times = ['down', 'degraded', 'unknown'].filter(state => u[state] >= 0.05).map(state => `${state} for ${length(u[state] * 1000)}`);
-  const title = `Until ${clock(model.past.made)}: ${times.join(', ') || 'always up'}`, digits = u.percent >= 99.9 ? 1000 : 10;
-  return h(u.down > 0 ? 'b' : 'span.quiet', { title }, `${Math.floor(u.percent * digits + 1e-6) / digits} %`);
+// uptime returns the share of the known time of a bar in which a service was not down. It is rounded down.
+function uptime(lane, from, to) {
+  const { served, out: down, degraded, unknown } = totals(lane, from, to), known = served + down + degraded;
+  if (known === 0) return h('span.quiet', { title: 'No host has seen this time' }, '–');
+  const times = Object.entries({ down, degraded, unknown }).filter(([, ms]) => ms >= 50).map(([state, ms]) => `${state} for ${length(ms)}`);
+  const percent = 100 * (1 - down / known), digits = percent >= 99.9 ? 1000 : 10;
+  return h(down > 0 ? 'b' : 'span.quiet', { title: times.join(', ') || 'always up' }, `${Math.floor(percent * digits + 1e-9) / digits} %`);
 }
 
 function serviceRow(service, key, whole) {
   const [address, ...others] = service.addresses, tag = service.database || service.exclusive && 'exclusive';
+  const bar = model.past && [model.past.lanes[service.name], now() - ranges[key].ms, now()];
   const risk = service.state === 'up' && service.problem && 'no failover';
   return h(`tr.${service.level}`, { id: 'service-' + service.name },
     h('th', { scope: 'row' }, h('div.title', levelIcon(service.level), serviceLink(service.name), tag && h('span.tag', tag),
       h('span.address', { title: service.addresses.join(', ') }, address, others.length > 0 && ` +${others.length}`))),
     stateCell(service, risk, notes(service).join('\n')),
     h('td.parts', chips(service.nodes.map(n => chipOf(service, n)), whole ? Infinity : 3), whole && notes(service).map(text => h('p.note.warn', text))),
-    h('td.bar', model.past && track(model.past.lanes[service.name], now() - ranges[key].ms, now()), whole && takeover(service) && h('p.note', takeover(service))),
-    h('td.total', model.past && uptime(model.past.uptimes[service.name]?.[key])));
+    h('td.bar', bar && track(...bar), whole && takeover(service) && h('p.note', takeover(service))),
+    h('td.total', bar && uptime(...bar)));
 }
 
 // filters counts the rows of each state. A count is a button that shows only those rows.
