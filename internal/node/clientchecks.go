@@ -21,14 +21,12 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
-		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached, Refute: c.tester.Refute,
+		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached,
 		ListenerDown: func(name string) (time.Time, bool) { return c.ListenerDown(name) },
 		HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound, FoundElsewhere: c.tester.Found,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
 	c.Commands.ProvenChecks = c.observer.Proven
-	c.Commands.TestedBy = c.observer.TestedBy
-	c.Commands.Witnessed = c.tester.Witnessed
 	c.Commands.ServedInSilence = c.tester.ServedInSilence
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)

@@ -56,7 +56,6 @@ func (c *Core) followMembers(ctx context.Context) error {
 		for was, is := range view.DiffNames(before) {
 			c.noteOthers(view, was, is)
 			if len(was.Of(view.Self()))+len(is.Of(view.Self())) > 0 {
-				c.noteStarts(view, was, is)
 				c.Look.Set()
 			}
 			for _, e := range is.Strays() {
@@ -102,6 +101,7 @@ func (c *Core) noteReplaced(host catalog.Owner, last time.Time) {
 // noteMissed records a silence of a host. Those of several hosts show later which one was cut off.
 // If the journal has the host as lost, that entry has the silence. It lacks a death that was over at once.
 func (c *Core) noteMissed(host catalog.Owner, silence time.Duration) {
+	c.Look.Set()
 	if lost, was := c.losses.LoadAndDelete(host); was && time.Since(lost.(time.Time)) < silence {
 		return
 	}
@@ -110,25 +110,6 @@ func (c *Core) noteMissed(host catalog.Owner, silence time.Duration) {
 
 // noteDeaf records that no packet arrives. If two hosts miss each other, nothing else shows which one is cut off.
 func (c *Core) noteDeaf() { c.journal.Add(journal.Entry{Event: journal.Deaf}) }
-
-// noteStarts tells which hosts have begun to serve a name.
-func (c *Core) noteStarts(v *catalog.View, was, is *catalog.Name) {
-	serves := func(e catalog.Entry) bool { return isActive(e.Record) && canServe(e.Record) }
-	staysHere := slices.ContainsFunc(was.Of(v.Self()), serves) && slices.ContainsFunc(is.Of(v.Self()), serves)
-	for _, e := range is.Entries() {
-		begins := serves(e) && !slices.ContainsFunc(was.Of(e.Owner), serves)
-		if begins || staysHere && revealsRival(e, was, is.Of(v.Self())[0]) {
-			c.NoteStart(is.Name(), e.Owner == v.Self())
-		}
-	}
-}
-
-// revealsRival reports whether an entry is the news that its host has taken over after this one. At the end
-// of a split, it can have yielded again before this host sees it serve.
-func revealsRival(e catalog.Entry, was *catalog.Name, own catalog.Entry) bool {
-	isKnown := func(before catalog.Entry) bool { return before.Activated == e.Activated }
-	return e.Activated > own.Activated && !slices.ContainsFunc(was.Of(e.Owner), isKnown)
-}
 
 // noteOthers notes what changed on other nodes that are or were active for an alias of this one:
 // their journals may be lost with them.

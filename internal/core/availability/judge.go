@@ -63,8 +63,8 @@ type Standing struct {
 	// OutOfTouch reports that the state is unknown because no other host hears the one that serves, although it may reach its clients.
 	// On that host, Causes has the problems of its paths. On the others, the service is Vacant.
 	OutOfTouch bool
-	// Idle are the hosts of a name that serve nobody: DNS leads to them in vain, or it leaves them out as backups meanwhile.
-	Idle []netip.Addr
+	// Servers are the hosts that serve a service.
+	Servers []netip.Addr
 }
 
 // Judge returns the state of each service, in the order of the sight, and then that of each listener and resolver.
@@ -223,8 +223,9 @@ func (j judge) service(s roster.Service) Standing {
 	causes := slices.DeleteFunc(slices.Clone(j.harms[subject]), func(i int) bool {
 		return !slices.ContainsFunc(serving, func(c roster.Candidate) bool { return concerns(j.Problems[i], c.Address) })
 	})
+	var servers []netip.Addr
 	for _, c := range serving {
-		causes = append(causes, j.deaf[c.Address]...)
+		servers, causes = append(servers, c.Address), append(causes, j.deaf[c.Address]...)
 	}
 	hasTold := func(c roster.Candidate) bool {
 		isOutdated := c.Healthy && !c.Own && j.failing[check{s.Name, c.Address}] // its records come later than its problems
@@ -241,14 +242,9 @@ func (j judge) service(s roster.Service) Standing {
 		return !slices.ContainsFunc(causes, func(i int) bool { return endsService(i) && concerns(j.Problems[i], c.Address) })
 	}
 	standing := j.standing(subject, causes, slices.ContainsFunc(serving, servesSome))
-	standing.Unfinished = isUnfinished
+	standing.Unfinished, standing.Servers = isUnfinished, servers
 	if standing.State == Down { // an earlier success is no cause of that
 		standing.Causes = slices.DeleteFunc(slices.Clone(causes), func(i int) bool { return j.Problems[i].Code == problem.ReachedEarly.Code })
-	}
-	if !s.HasDuty() && slices.ContainsFunc(causes, endsService) {
-		for _, c := range s.Select(func(c roster.Candidate) bool { return s.IsSpare(c) || !servesSome(c) }) {
-			standing.Idle = append(standing.Idle, c.Address)
-		}
 	}
 	return standing
 }

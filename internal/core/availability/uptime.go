@@ -3,7 +3,6 @@ package availability
 import (
 	"cmp"
 	"math"
-	"net/netip"
 	"slices"
 	"time"
 )
@@ -20,37 +19,12 @@ type Period struct {
 	State State     `json:"state"`
 	From  time.Time `json:"from"`
 	To    time.Time `json:"to,omitzero"` // zero: it lasts
-	// AfterService reports that the host which tells this served clients until From. So the outage is not older,
-	// whatever other hosts have seen.
+	// AfterService reports that the host which tells this was the last to serve, until From.
 	AfterService bool `json:"after_service,omitempty"`
-	// TookOver is when the host which tells this began to serve, if it has seen that, and has served until From or still does.
-	TookOver time.Time `json:"took_over,omitzero"`
 	// OrEarlier reports that the state may have begun before From, as far as the host knows which tells this.
 	OrEarlier bool `json:"or_earlier,omitempty"`
 	// Unnoticed is by how many seconds the state may have begun after From, which is only the last good check or poll.
 	Unnoticed float64 `json:"unnoticed,omitempty"`
-}
-
-// Witnessed is a period that a tester knows from the polls of active hosts. It goes until the last one.
-type Witnessed struct {
-	Period
-	// BeganAt is the host that was active at From.
-	BeganAt netip.Addr `json:"began_at"`
-}
-
-// maxSkew is by how much clocks may differ. A host with a later beginning has forgotten the first part, as by a reboot.
-const maxSkew = 10 * time.Second
-
-// DatedBy returns it with the beginning that the host at which it began has for it, if any. Their clocks can differ.
-func (w Witnessed) DatedBy(ended, lasting []Period) Witnessed {
-	for _, own := range slices.Concat(ended, lasting) {
-		isSame := (own.To.IsZero() || own.To.After(w.From)) && own.From.Sub(w.From) <= maxSkew
-		if own.Subject == w.Subject && own.State == w.State && isSame {
-			w.From, w.OrEarlier, w.Unnoticed = own.From, own.OrEarlier, own.Unnoticed
-			break
-		}
-	}
-	return w
 }
 
 // Uptime is for how many seconds of some time a subject had each state.

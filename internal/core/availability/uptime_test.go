@@ -26,27 +26,3 @@ func TestOutageMovesWithListener(t *testing.T) {
 		}
 	}
 }
-
-func TestWitnessedIsDatedByItsHost(t *testing.T) {
-	down := func(from, to int64) Period {
-		p := Period{Subject: OfService("web"), State: Down, From: time.Unix(from, 0)}
-		if to > 0 {
-			p.To = time.Unix(to, 0)
-		}
-		return p
-	}
-	for name, c := range map[string]struct {
-		ended, lasting []Period
-		want           int64
-	}{
-		"it lasts there":        {nil, []Period{down(105, 0)}, 105},
-		"it is active again":    {nil, []Period{down(150, 0)}, 100},
-		"it has moved on":       {[]Period{down(105, 160)}, nil, 105},
-		"the host has another":  {[]Period{down(10, 20)}, nil, 100},
-		"the host has rebooted": {nil, nil, 100},
-	} {
-		if got := (Witnessed{Period: down(100, 200)}).DatedBy(c.ended, c.lasting); got.From.Unix() != c.want {
-			t.Errorf("%s: it begins at %d, want %d", name, got.From.Unix(), c.want)
-		}
-	}
-}

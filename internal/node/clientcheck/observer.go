@@ -51,8 +51,6 @@ type Options struct {
 	HasDyingUnit func(alias string) bool
 	// WhyUnbound returns why nothing listens at the port that the client check of an alias tests, if this host can prove it.
 	WhyUnbound func(config.Duty) problem.Faults
-	// Refute is told of each alias whose clients this host serves: see [Tester.Refute].
-	Refute func(alias string)
 	// FoundElsewhere is [Tester.Found].
 	FoundElsewhere func(alias string, after time.Time) availability.State
 	// Changed is set when a problem has begun or ended.
@@ -273,11 +271,8 @@ func (o *Observer) judge() (hasChecks bool) {
 		if w.judge(c, recall(o.State, c), o.inside(c, w), time.Now()) {
 			o.announce(alias, w.expected, len(w.problems) > 0)
 		}
-		if v := w.verdict(time.Now()); !w.keepsVerdict() {
-			remember(o.State, alias, v)
-			if v == (verdict{}) {
-				o.Refute(alias)
-			}
+		if !w.keepsVerdict() {
+			remember(o.State, alias, w.verdict(time.Now()))
 		}
 	}
 	return len(o.checks) > 0

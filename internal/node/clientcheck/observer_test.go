@@ -45,7 +45,6 @@ func newActiveHost(t *testing.T, isProven bool, heard verdict) *activeHost {
 		ListenerDown: func(name string) (time.Time, bool) {
 			return cmp.Or(h.listenerSince, time.Now().Add(-pollInterval)), name == "front" && h.listenerDown
 		},
-		Refute:     func(string) {},
 		WhyUnbound: func(config.Duty) problem.Faults { return h.unbound },
 	})
 	h.Apply(&config.Config{

@@ -36,8 +36,6 @@ type verdict struct {
 	ByActive bool `json:"by_listener,omitempty"`
 }
 
-func (v verdict) isRemembered() bool { return v.For == 0 }
-
 // result is what a tester knows of one alias. The zero value means that no test has ended yet.
 type result struct {
 	// Refusal is why the host does not test.

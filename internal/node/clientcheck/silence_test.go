@@ -46,7 +46,7 @@ func resultsInSilence(t *testing.T, isProven bool, tests []string) string {
 		t.Fatal(err)
 	}
 	var results []string
-	for _, e := range notes.Entries("web") {
+	for _, e := range notes.Entries("") {
 		results = append(results, fmt.Sprintf("%s %.1f", e.Status, max(0, e.Time.Sub(polled).Seconds()-e.Unnoticed)))
 	}
 	return strings.Join(results, ", ")
@@ -55,15 +55,14 @@ func resultsInSilence(t *testing.T, isProven bool, tests []string) string {
 func TestResultsInSilence(t *testing.T) {
 	for tests, want := range map[string]string{
 		"fails":                             "",
-		"fails fails":                       "down 0.0, unknown 3.5",
-		"passes passes":                     "up 0.0, unknown 2.5",
-		"slow passes":                       "up 0.0, unknown 2.5",
-		"passes fails passes":               "up 0.0, unknown 3.5",
-		"passes fails fails":                "up 0.0, down 2.5, unknown 4.5",
-		"fails fails slow passes":           "down 0.0, up 4.1, unknown 4.5",
-		"fails fails overtaken fails fails": "down 0.0, unknown 6.5",
+		"fails fails":                       "down 1.5, unknown 2.5",
+		"passes passes":                     "up 1.5, unknown 2.5",
+		"slow passes":                       "up 2.1, unknown 2.5",
+		"passes fails passes":               "up 1.5, unknown 3.5",
+		"passes fails fails passes":         "up 1.5, down 2.5, up 4.5, unknown 4.5",
+		"fails fails overtaken fails fails": "down 1.5, unknown 5.5",
 		"fails unknown fails":               "",
-		"fails fails unknown unknown":       "down 0.0, unknown 3.5",
+		"fails fails unknown unknown":       "down 1.5, unknown 2.5",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			if got := resultsInSilence(t, true, strings.Fields(tests)); got != want {
@@ -77,6 +76,17 @@ func TestUnprovenCheckHasNoResultInSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if got := resultsInSilence(t, false, []string{"fails", "fails"}); got != "" {
 			t.Errorf("got %q", got)
+		}
+	})
+}
+
+// On a lossy network, the entries end after a few changes. An outage still gets one.
+func TestErraticTestsAreNotRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tests := strings.Repeat("passes fails fails ", 12) + strings.Repeat("fails ", beyondLoss)
+		got := resultsInSilence(t, true, strings.Fields(tests))
+		if strings.Count(got, "down") > erratic+1 || !strings.Contains(got, "down 35.5") {
+			t.Error(got)
 		}
 	})
 }

@@ -32,18 +32,22 @@ type Tester struct {
 	probe          Probe
 	isSilentActive IsSilentActive
 	state          *state.File
+	journal        *journal.Journal
 	polled         wake.Signal // a poll has come
 
-	mu      sync.Mutex // guards what follows, and each series
-	checks  map[string]clientCheck
-	series  map[string]*series
-	witness witness
+	mu     sync.Mutex // guards what follows, and each series
+	checks map[string]clientCheck
+	series map[string]*series
+	// recorded has the findings that are in force in the journal.
+	recorded map[string]finding
 }
 
 // series has the tests of one alias since an active host began to serve it.
 type series struct {
 	id     seriesID
 	polled time.Time
+	// unpolled is when the next test is due if no poll comes; zero: the series is over.
+	unpolled time.Time
 	// wanted is when a poll last asked for a test, and isDue reports that this test has not begun.
 	wanted time.Time
 	isDue  bool
@@ -59,7 +63,7 @@ type series struct {
 	succeedingSince time.Time
 	// glitches include those at earlier active hosts.
 	glitches availability.Glitches
-	silence  silence
+	found    finding
 }
 
 // seriesID differs if earlier results say nothing about the present.
@@ -71,8 +75,7 @@ type seriesID struct {
 
 // NewTester returns the tester of a host, and lets it handle polls.
 func NewTester(probe Probe, isSilentActive IsSilentActive, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
-	t := &Tester{probe: probe, isSilentActive: isSilentActive, state: file, polled: wake.New(), series: map[string]*series{}}
-	t.witness = witness{journal: notes, noted: map[string]notedVerdict{}, unrefuted: map[string]availability.Witnessed{}}
+	t := &Tester{probe: probe, isSilentActive: isSilentActive, state: file, journal: notes, polled: wake.New(), series: map[string]*series{}}
 	pollRequest.Handle(peers, t.handlePoll)
 	return t
 }
@@ -84,9 +87,7 @@ func (t *Tester) Apply(cfg *config.Config) {
 	t.checks = checksOf(cfg)
 	for alias, s := range t.series {
 		if t.checks[alias].fingerprint != s.id.fingerprint {
-			t.endSilence(alias, s)
 			delete(t.series, alias)
-			delete(t.witness.unrefuted, alias)
 		}
 	}
 }
@@ -102,18 +103,16 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 			continue
 		}
 		s, id := t.series[alias], seriesID{from, q.Series, c.fingerprint}
-		t.endSilence(alias, s)
 		if s == nil || s.id != id || now.Sub(s.polled) > forgetAfter {
 			s = s.next(id)
 			t.series[alias] = s
 		}
-		s.polled, s.silence.due = now, now.Add(pollsMissed)
+		s.polled, s.unpolled = now, now.Add(pollsMissed)
 		if p.Begin && now.Sub(s.wanted) >= minGap {
 			s.wanted, s.isDue = now, true
 		}
 		results[alias] = s.result(now, t.state.ProvenCheck(alias))
 		remember(t.state, alias, q.Verdict)
-		t.witness.hear(alias, from, q.Verdict, results[alias], now)
 	}
 	t.polled.Set()
 	return results
@@ -123,16 +122,20 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 func (t *Tester) Run(ctx context.Context) error {
 	var testing sync.WaitGroup
 	defer testing.Wait()
-	var expiry, silenceDue <-chan time.Time
+	var silenceDue <-chan time.Time
+	var recorded time.Time
 	for {
 		select {
 		case <-t.polled:
-		case <-expiry:
 		case <-silenceDue:
 		case <-ctx.Done():
 			return nil
 		}
 		t.mu.Lock()
+		if time.Since(recorded) >= pollInterval { // a round can have many polls
+			recorded = time.Now()
+			t.record(recorded)
+		}
 		for alias, s := range t.series {
 			if c := t.checks[alias]; s.isDue {
 				s.isDue = false
@@ -144,8 +147,8 @@ func (t *Tester) Run(ctx context.Context) error {
 		if next := t.testSilentHosts(ctx, &testing, time.Now()); !next.IsZero() {
 			silenceDue = time.After(time.Until(next))
 		}
-		if expiry = nil; t.witness.expire(time.Now()) {
-			expiry = time.After(testInterval)
+		if silenceDue == nil { // the last series has ended, so nothing wakes this loop
+			t.record(time.Now())
 		}
 		t.mu.Unlock()
 	}
@@ -217,12 +220,10 @@ func (s *series) add(began time.Time, err error) {
 	s.latest, s.err = began, err
 	if err == nil || errors.Is(err, check.ErrUnknown) {
 		s.failures = 0
-		return
-	}
-	if s.failures == 0 {
+	} else if s.failures++; s.failures == 1 {
 		s.failingSince = began
 	}
-	s.failures++
+	s.find(time.Now())
 }
 
 // result returns the reply about a series. proven is the fingerprint of the check that succeeded last.

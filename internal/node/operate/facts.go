@@ -90,7 +90,6 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	cfg := c.Config()
 	c.retestVoters()
 	own := c.ownProblems()
-	isListenerHarmed := slices.ContainsFunc(own, harmsListener)
 	r.Problems = append([]problem.Problem{}, told(own)...) // never nil: 0.11 would look for them in other fields
 	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
@@ -100,16 +99,10 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	occupied := slices.Sorted(maps.Keys(c.occupied()))
 	r.Occupied = occupied[:min(len(occupied), maxHarms)]
 	r.Checked, r.Unchecked = byCheck(cfg)
-	lasting := c.stillLasting()
-	if isListenerHarmed {
-		lasting = c.withListenersNow(lasting)
+	if lasting := c.lasting.Load(); lasting != nil {
+		r.Lasting = (*lasting)[:min(len(*lasting), maxHarms)]
 	}
-	r.Lasting = lasting[:min(len(lasting), maxHarms)]
-	if ended := c.ended.Load(); ended != nil {
-		r.Ended = (*ended)[:min(len(*ended), maxHarms)]
-	}
-	witnessed := c.Witnessed()
-	r.Witnessed = witnessed[:min(len(witnessed), maxHarms)]
+	r.Lately = c.lately.Log(c.Journal, c.View().Self(), time.Now(), maxProblems)
 	if r.Hearing = c.hearing(); c.Listeners != nil {
 		r.Listeners = c.Listeners()
 	}

@@ -33,15 +33,22 @@ func (c *Commands) noteTroubles(own []problem.Problem) {
 	}
 }
 
-// noteStates writes which states have changed since the look before. See [journal.States] for its results.
-func (c *Commands) noteStates(look journal.Look) (ended, lasting []availability.Period) {
+// noteStates writes which states have changed since the look before. It returns [journal.States.Lasting].
+func (c *Commands) noteStates(look journal.Look) []availability.Period {
 	n := &c.noted
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range n.states.Update(look) {
 		c.Journal.Add(e)
 	}
-	return n.states.Ended(), n.states.Lasting()
+	return n.states.Lasting()
+}
+
+// wasAlone reports whether this host was at the latest look.
+func (c *Commands) wasAlone() bool {
+	c.noted.mu.Lock()
+	defer c.noted.mu.Unlock()
+	return c.noted.states.IsAlone()
 }
 
 // past returns the journal about an alias, or about all (""), followed by the problems and outages that have ended
@@ -50,12 +57,12 @@ func (c *Commands) past(alias string) []journal.Entry {
 	entries := c.Journal.Past(alias, maxPast) // first, so that no end is there twice
 	n := &c.noted
 	n.mu.Lock()
-	troubles, states := maps.Clone(n.troubles), n.states.Clone()
+	troubles, states := maps.Clone(n.troubles), n.states
 	n.mu.Unlock()
 	if !troubles.AreOpen() && len(states.Lasting()) == 0 {
 		return entries
 	}
-	look := c.look(c.unseenStarts())
+	look := c.look(time.Now())
 	recoveries := slices.DeleteFunc(states.Update(look), func(e journal.Entry) bool { return e.Status != availability.Up.String() })
 	return append(entries, journal.Unwritten(alias, append(recoveries, troubles.Ends(look.Problems, look.Time)...))...)
 }

@@ -57,10 +57,6 @@ type Options struct {
 	GoneStatics func() []problem.Problem
 	// ProvenChecks returns the aliases whose client checks are known to be right.
 	ProvenChecks func() []string
-	// TestedBy returns [journal.Look.TestedBy].
-	TestedBy func() map[string][]string
-	// Witnessed returns [doctor.Facts.Witnessed].
-	Witnessed func() []availability.Witnessed
 	// ServedInSilence returns the aliases whose client checks pass although their active hosts are silent.
 	ServedInSilence func() []string
 	// Listeners returns those of the load balancer; nil: there is none.
@@ -81,6 +77,7 @@ type Commands struct {
 	late       lateFacts
 	journals   journals
 	noted      noted
+	lately     journal.Lately
 	writes     machine.Writes
 	names      namesakes
 	detached   detachedOrders
@@ -95,12 +92,9 @@ type Commands struct {
 	defaultRoutes                                  machine.DefaultRoutes
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
-	ended   atomic.Pointer[[]availability.Period] // see [journal.States.Ended]
 	// statics has the static names of that look, and firstLook is when WatchStates began.
 	statics   atomic.Pointer[[]string]
 	firstLook atomic.Pointer[time.Time]
-	// starts has a *start for each service that a host has begun to serve since that look.
-	starts sync.Map
 }
 
 // callTimeout is how long this node waits for the reports of others.

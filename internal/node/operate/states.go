@@ -24,6 +24,8 @@ const (
 	closelyWatched = 10 * time.Minute
 	// justSilent is for how long a last heartbeat is the beginning of an outage that is found now.
 	justSilent = 30 * time.Second
+	// aloneAfter is how long no packet comes until a host that misses others is a poor witness.
+	aloneAfter = 2500 * time.Millisecond
 )
 
 // WatchStates notes each change of a state, until ctx is done. It has no timer while all is well:
@@ -32,20 +34,15 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 	complete := c.Gossip.Complete()
 	c.firstLook.Store(new(time.Now()))
 	for {
+		asked := time.Now()
 		select {
 		case <-time.After(stateInterval):
 		case <-ctx.Done():
 			return nil
 		}
-		starts := c.unseenStarts()
-		look := c.look(starts)
-		ended, lasting := c.noteStates(look)
+		look := c.look(asked)
+		c.lasting.Store(new(c.noteStates(look)))
 		c.statics.Store(&look.Statics)
-		c.ended.Store(&ended)
-		c.lasting.Store(&lasting)
-		for name, seen := range starts {
-			c.starts.CompareAndDelete(name, seen)
-		}
 		if c.raised.MayHarm(closelyWatched) {
 			continue
 		}
@@ -68,30 +65,22 @@ func (c *Commands) WatchLinks(ctx context.Context) error {
 	return nil
 }
 
-// start is the beginning of a host's service.
-type start struct{ isOwn bool }
-
-// NoteStart tells the next look that a host has begun to serve a service of this host. That can be over by then.
-func (c *Commands) NoteStart(name string, isOwn bool) { c.starts.Store(name, &start{isOwn}) }
-
-// unseenStarts returns those since the latest look, by their services.
-func (c *Commands) unseenStarts() map[string]*start {
-	all := map[string]*start{}
-	for name, s := range c.starts.Range {
-		all[name.(string)] = s.(*start)
+// NoteSilent takes a host that is not heard. If that is new, this one may be alone.
+func (c *Commands) NoteSilent(host netip.Addr) {
+	if silence := c.Gossip.Silence(host); silence > 0 && silence < 2*aloneAfter && !c.aloneSince().IsZero() {
+		c.Look.Set()
 	}
-	return all
 }
 
-// stillLasting returns what was not up at the latest look, without the services that have got a host since then.
-func (c *Commands) stillLasting() []availability.Period {
-	starts, lasting := c.unseenStarts(), c.lasting.Load()
-	if lasting == nil {
-		return nil
+// aloneSince returns [journal.Look.AloneSince].
+func (c *Commands) aloneSince() time.Time {
+	isMissed := func(h roster.Host) bool {
+		return !h.Own && !h.IsGone() && (h.IsSilent() || c.missesHeartbeats(h.Address))
 	}
-	return slices.DeleteFunc(slices.Clone(*lasting), func(p availability.Period) bool {
-		return p.Kind == availability.Service && starts[p.Name] != nil
-	})
+	if last := c.Gossip.LastPacket(); time.Since(last) > aloneAfter && slices.ContainsFunc(roster.Hosts(c.View(), nil), isMissed) {
+		return last
+	}
+	return time.Time{}
 }
 
 // ListenerDown reports whether a listener of this host was down at the latest look, and since when.
@@ -106,25 +95,14 @@ func (c *Commands) ListenerDown(name string) (since time.Time, isDown bool) {
 	return since, false
 }
 
-// withListenersNow replaces the periods of listeners by those of a look that is not stored. Between two looks, a new state would
-// otherwise date from the first failure of a backend, without the doubts that [journal.States] has about that.
-func (c *Commands) withListenersNow(lasting []availability.Period) []availability.Period {
-	c.noted.mu.Lock()
-	states := c.noted.states.Clone()
-	c.noted.mu.Unlock()
-	states.Update(c.look(c.unseenStarts()))
-	isListener := func(p availability.Period) bool { return p.Kind == availability.Listener }
-	now := slices.DeleteFunc(states.Lasting(), func(p availability.Period) bool { return !isListener(p) })
-	all := append(slices.DeleteFunc(lasting, isListener), now...)
-	slices.SortStableFunc(all, func(a, b availability.Period) int { return b.State.Compare(a.State) })
-	return all
-}
-
 // needsLook reports whether a state can be other than up, given the problems of this host.
 func (c *Commands) needsLook(own []problem.Problem) bool {
 	lasting := c.lasting.Load()
 	wasAllUp := lasting == nil || len(*lasting) == 0
 	if before := c.statics.Load(); before != nil && !slices.Equal(*before, c.checkedStatics()) {
+		return true
+	}
+	if c.wasAlone() == c.aloneSince().IsZero() {
 		return true
 	}
 	return !wasAllUp || c.raised.MayHarm(closelyWatched) || slices.ContainsFunc(own, harmsClients) || slices.ContainsFunc(own, isOutbound)
@@ -137,12 +115,8 @@ func isOutbound(p problem.Problem) bool {
 
 func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless }
 
-func harmsListener(p problem.Problem) bool {
-	return harmsClients(p) && availability.Harmed(p).Kind == availability.Listener
-}
-
 // look judges what this host has, by the table and by its own problems. It asks no other host.
-func (c *Commands) look(starts map[string]*start) journal.Look {
+func (c *Commands) look(asked time.Time) journal.Look {
 	self := c.View().Self()
 	statics := c.checkedStatics()
 	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics)}
@@ -158,24 +132,10 @@ func (c *Commands) look(starts map[string]*start) journal.Look {
 		sight.Hosts = roster.Hosts(c.View(), nil)
 	}
 	sight.Silent = c.lastHeartbeats(sight)
-	look := journal.Look{Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems, Words: c.ownWords}
-	look.Statics, look.Silent = statics, sight.Silent
-	if slices.ContainsFunc(sight.Problems, harmsListener) {
-		look.TestedBy = c.TestedBy()
+	return journal.Look{
+		Host: self, Asked: asked, Time: time.Now(), Standings: availability.Judge(sight), Problems: sight.Problems,
+		AloneSince: c.aloneSince(), Statics: statics, Words: c.ownWords,
 	}
-	look.Started, look.ServedHere, look.OnDuty = map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, s := range sight.Services {
-		own, _ := s.Candidate(self)
-		start := starts[s.Name]
-		look.Started[s.Name], look.ServedHere[s.Name] = start != nil, own.Serves() || start != nil && start.isOwn
-		look.OnDuty[s.Name] = own.HasDuty()
-	}
-	for _, s := range look.Standings {
-		if s.Unfinished { // a look has only the problems of this host
-			look.ServedHere[s.Name] = true
-		}
-	}
-	return look
 }
 
 // occupied returns [availability.Sight.Occupied].

@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 )
 
 // Cluster is what one host knows of all.
@@ -93,7 +94,7 @@ func Assess(c Cluster) Assessment {
 		}
 	}
 	x.indexHosts()
-	x.collectRecords()
+	x.collectSightings()
 	x.noteDrains()
 	x.noteOccupied()
 	for _, h := range c.Hosts {
@@ -166,7 +167,8 @@ type search struct {
 	occupied  map[string]bool // see [availability.Sight]
 	quorum    roster.Quorum
 	standings map[availability.Subject]availability.Standing
-	records   map[availability.Subject]subjectRecord
+	seen      sighting.Evidence                     // from [Facts.Lately]
+	lasting   map[availability.Subject][]hostPeriod // from [Facts.Lasting]
 }
 
 // fault is a problem of one host or several, with what follows from it.

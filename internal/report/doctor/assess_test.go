@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/sighting"
 )
 
 // BenchmarkAssess has many services with the same fault. Twice as many should take twice as long.
@@ -51,8 +53,11 @@ func (s *story) recordOutage(name string) {
 	active, tester := s.host("web-1"), s.host("web-2")
 	p := availability.Period{Subject: availability.OfService(name), State: availability.Down, From: s.Now.Add(-time.Minute)}
 	active.Facts.Lasting = append(active.Facts.Lasting, p)
-	p.To = s.Now
-	tester.Facts.Witnessed = append(tester.Facts.Witnessed, availability.Witnessed{Period: p, BeganAt: active.Address})
+	down := sighting.Track[sighting.Claim]{{Saw: sighting.Claim{State: availability.Down, Weight: sighting.Tested}, From: p.From, To: s.Now}}
+	seen := &tester.Facts.Lately
+	seen.Watch.Note(sighting.InTouch, p.From, s.Now)
+	at, _ := slices.BinarySearchFunc(seen.Subjects, p.Subject, sighting.Sights.Compare)
+	seen.Subjects = slices.Insert(seen.Subjects, at, sighting.Sights{Subject: p.Subject, Tests: down})
 }
 
 // failListener adds a listener without a backend to web-1. The client check of a service tests it.

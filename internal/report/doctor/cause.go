@@ -107,17 +107,17 @@ func (x *search) wasLostDuring(outage availability.Standing, c roster.Candidate)
 // isDuring reports whether an outage had surely begun before a time of the host that looks. Clocks differ, so
 // that host must have noticed it by then itself.
 func (x *search) isDuring(outage availability.Standing, at time.Time) bool {
-	follows := func(s availability.Standing) bool { return at.Sub(s.Since.Add(s.Unnoticed)) > smallDoubt }
-	return follows(outage) && slices.ContainsFunc(x.records[outage.Subject].lasting, func(p hostPeriod) bool {
-		return x.hosts[p.host].Own && p.State == availability.Down && follows(datedBy(outage, p.Period))
-	})
+	noticedIt := func(p hostPeriod) bool {
+		return p.host.Own && p.State == availability.Down && at.Sub(p.noticed()) > smallDoubt
+	}
+	return at.Sub(outage.Since.Add(outage.Unnoticed)) > smallDoubt && slices.ContainsFunc(x.lasting[outage.Subject], noticedIt)
 }
 
 // servedUntil returns the living host that served clients until an outage began, if one tells that.
 func (x *search) servedUntil(outage availability.Standing) (hosts []netip.Addr) {
-	for _, p := range x.records[outage.Subject].lasting {
-		if p.AfterService && p.From.Equal(outage.Since) {
-			hosts = append(hosts, p.host)
+	for _, p := range x.lasting[outage.Subject] {
+		if p.AfterService && p.From.Sub(outage.Since).Abs() <= availability.HandOver {
+			hosts = append(hosts, p.host.Address)
 		}
 	}
 	return hosts

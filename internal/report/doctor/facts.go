@@ -8,6 +8,7 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/database/dbreport"
 )
 
@@ -64,10 +65,8 @@ type Facts struct {
 	Statics []string `json:"statics,omitempty"`
 	// Lasting has its own services, listeners and resolver that are not up, each since when.
 	Lasting []availability.Period `json:"lasting,omitempty"`
-	// Ended has for some services the latest outage and degraded time that only this host saw. They may go on at another host.
-	Ended []availability.Period `json:"ended,omitempty"`
-	// Witnessed has what active hosts have told it as a tester, until their last polls. It outlasts such a host.
-	Witnessed []availability.Witnessed `json:"witnessed,omitempty"`
+	// Lately has what it has seen of those, and of others that were harmed lately. The harm may go on at another host.
+	Lately sighting.Log `json:"lately,omitzero"`
 }
 
 // Hears reports whether the packets of a host arrive, although those to it do not.

@@ -175,18 +175,13 @@ func TestHeadlineHasItsDoubt(t *testing.T) {
 
 // TestFaultOfStandbyDatesNoService: a host takes over with an old fault of its resolver. Only its record tells since when clients meet that.
 func TestFaultOfStandbyDatesNoService(t *testing.T) {
-	for lasting, want := range map[string]string{
-		"": "shop is degraded",
-		`{"kind": "service", "name": "shop", "state": "degraded", "from": "2026-03-01T03:29:57Z"}`: "shop is degraded for 3 s",
-	} {
-		s := newStory(t)
-		s.read(`facts web-1 {"resolver": true, "resolver_of": ["shop"], "lasting": [` + lasting + `]}`)
-		s.read("raise web-1 no-names")
-		s.host("web-1").Facts.Problems[0].Since = s.Now.Add(-time.Minute)
-		s.outcome()
-		if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
+	s := newStory(t)
+	s.read(`facts web-1 {"resolver": true, "resolver_of": ["shop"], "lasting": [{"kind": "service", "name": "shop", "state": "degraded", "from": "2026-03-01T03:29:57Z"}]}`)
+	s.read("raise web-1 no-names")
+	s.host("web-1").Facts.Problems[0].Since = s.Now.Add(-time.Minute)
+	s.outcome()
+	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is degraded for 3 s" {
+		t.Error(got)
 	}
 }
 
@@ -212,57 +207,6 @@ func TestOutageAfterDegradedTime(t *testing.T) {
 	s.read(`facts web-1 {"lasting": [{"kind": "service", "name": "shop", "state": "degraded", "from": "2026-03-01T03:29:00Z"}]}`)
 	s.outcome()
 	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for at least 10 s" {
-		t.Error(got)
-	}
-}
-
-// Clients may have been served between two periods. An earlier period that overlaps with the first one does not end that doubt.
-func TestOutageAcrossThreeHosts(t *testing.T) {
-	const period = `facts %s {"%s": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:%sZ"%s}]}`
-	s := newStory(t)
-	s.read("raise web-1 unreached alias=shop since=03:29:50")
-	s.read(fmt.Sprintf(period, "web-1", "lasting", "50", ""))
-	s.read(fmt.Sprintf(period, "web-2", "ended", "40", `, "to": "2026-03-01T03:29:48Z"`))
-	s.read(fmt.Sprintf(period, "web-3", "ended", "30", `, "to": "2026-03-01T03:29:41Z"`))
-	s.outcome()
-	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for about 30 s" {
-		t.Error(got)
-	}
-}
-
-// Only the host that has released a service knows when that was.
-func TestOutageWithoutReportOfLastHost(t *testing.T) {
-	const down = `"lasting": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:00Z"%s}]`
-	served := fmt.Sprintf(down, `, "after_service": true`)
-	for web1, want := range map[string]string{
-		"untold web-1": "at least 60 s", "stopped web-1": "at least 60 s",
-		"facts web-1 {" + fmt.Sprintf(down, "") + "}":                           "at least 60 s",
-		"facts web-1 {" + served + "}":                                          "60 s",
-		"facts web-1 {" + served + `, "lost": [{"alias": "shop", "ago": 60}]}`:  "at least 60 s",
-		"facts web-1 {" + served + `, "lost": [{"alias": "shop", "ago": 300}]}`: "60 s",
-	} {
-		s := newStory(t)
-		s.read("service shop web-1:inactive db-2:inactive")
-		s.read("service queue db-2:active")
-		s.read("facts db-2 {" + fmt.Sprintf(down, "") + "}")
-		s.read(web1)
-		s.outcome()
-		if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for "+want {
-			t.Errorf("%s: %s", web1, got)
-		}
-	}
-}
-
-// Two hosts date an outage within a moment. One has missed the other before that, and so may clients have.
-func TestOutageAfterUnseenService(t *testing.T) {
-	const down = `facts %s {"lasting": [{"kind": "service", "name": "shop", "state": "down", "from": "2026-03-01T03:29:%sZ", %s}]}`
-	s := newStory(t)
-	s.read("service shop web-1:inactive db-2:inactive")
-	s.read("service queue db-2:active")
-	s.read(fmt.Sprintf(down, "db-2", "29.8", `"or_earlier": true`))
-	s.read(fmt.Sprintf(down, "web-1", "30", `"after_service": true`))
-	s.outcome()
-	if got := Assess(s.Cluster).Verdict().Headline(s.Now); got != "shop is DOWN for at least 30 s" {
 		t.Error(got)
 	}
 }

@@ -190,18 +190,6 @@ func (x *search) resolvesFor(host netip.Addr, alias string) bool {
 		x.standings[availability.OfResolver(host)].State == availability.Up
 }
 
-// hasFollowed reports whether another host has had the present state of a fault's service before, without a pause.
-func (x *search) hasFollowed(f *fault) bool {
-	now := x.standings[availability.OfService(f.Alias)]
-	isPart := func(p availability.Period) bool {
-		return p.State == now.State && p.To.After(now.Since)
-	}
-	hadPart := func(e hostPeriod) bool { return e.host != f.Host && isPart(e.Period) }
-	beganElsewhere := func(w availability.Witnessed) bool { return w.BeganAt != f.Host && isPart(w.Period) }
-	told := x.records[now.Subject]
-	return !now.Since.IsZero() && (slices.ContainsFunc(told.ended, hadPart) || slices.ContainsFunc(told.witnessed, beganElsewhere))
-}
-
 // moveTargets returns the standbys to which an operator could move a service away from a host.
 func moveTargets(s roster.Service, from netip.Addr) []roster.Candidate {
 	if active, _ := s.Candidate(from); !active.HasDuty() || s.Blocked || s.Follows() {

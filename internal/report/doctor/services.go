@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
@@ -191,12 +192,15 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	return Service{Service: s, State: standing.State, Exposed: true}
 }
 
+// lastingFailure is after how long the failed check of a standby is no moment of a takeover.
+const lastingFailure = 5 * time.Second
+
 // haveAllStandbysFailed reports whether the check of each other living host has failed for longer than during a move.
 func (x *search) haveAllStandbysFailed(s roster.Service, impacts []impact) bool {
 	standbys := s.Select(func(c roster.Candidate) bool { return c.IsAlive() && !c.HasDuty() })
 	return len(standbys) > 0 && !slices.ContainsFunc(standbys, func(c roster.Candidate) bool {
 		return !slices.ContainsFunc(impacts, func(i impact) bool {
-			return i.Code == problem.CheckFails.Code && i.effect.host == c.Address && x.Now.Sub(i.Since) > shortPause
+			return i.Code == problem.CheckFails.Code && i.effect.host == c.Address && x.Now.Sub(i.Since) > lastingFailure
 		})
 	})
 }

@@ -102,15 +102,11 @@ func (x *search) judgeSubjects() {
 	}
 	x.standings = map[availability.Subject]availability.Standing{}
 	for _, s := range availability.Judge(sight) {
-		if s.FromLastGood { // until a host tells when it has noticed that
-			s.Unnoticed = x.Now.Sub(s.Since)
-		}
-		x.standings[s.Subject] = s
+		x.standings[s.Subject] = x.dated(s)
 		for _, i := range s.Causes {
 			x.found[i].harm(s.Subject)
 		}
 	}
-	x.dateSubjects()
 }
 
 // severity returns how urgent a fault is by what clients get. It is critical if a subject is down
@@ -161,7 +157,6 @@ func (x *search) subjects(findings []Finding) (all []Standing) {
 		}
 	}
 	for subject, s := range x.standings {
-		s = x.withHedges(s)
 		standing := Standing{Subject: subject, State: s.State, Since: s.Since, OrEarlier: s.OrEarlier, unnoticed: s.Unnoticed, Causes: causes[subject]}
 		standing.OrLater = standing.beginsAfter(s.Since, x.Now)
 		slices.SortStableFunc(standing.Causes, compareCauseFirst)

@@ -87,7 +87,7 @@ const (
 	Seen Event = "seen"
 
 	// Tried says that for Unnoticed seconds, the client checks of the services Names, which Peer has, have had the result
-	// Status on this node: up, down with Error, or unknown because it no longer tests.
+	// Status on this node: up, down with Error, or unknown because it no longer tests. The result before was last seen Seconds ago.
 	Tried Event = "tried"
 
 	// 0.11 has recorded these in its place, each for one Alias. Tested has the verdict of Peer, and no Status at its end.

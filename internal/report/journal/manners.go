@@ -1,25 +1,12 @@
 package journal
 
-import (
-	"fmt"
-	"hash/crc32"
-	"slices"
+import "time"
 
-	"murakumo/internal/core/problem"
-)
+// mannerLasts is the shortest time between two entries that differ only in their manners.
+const mannerLasts = 2 * time.Second
 
-// withErrorManners sets the Manner of each failing client check to a checksum of its error, so a new error
-// gets a new journal entry. If many checks fail, it sets none: their errors would flood the journal.
-func withErrorManners(problems []problem.Problem) []problem.Problem {
-	all, failing := slices.Clone(problems), 0
-	for i, p := range all {
-		if text := p.Arguments["detail"]; p.Code == problem.Unreached.Code && text != "" {
-			all[i].Manner = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(ErrorKey(text))))
-			failing++
-		}
-	}
-	if failing > manyChanges {
-		return problems
-	}
-	return all
+// isMannerDue reports whether the latest entry of a trouble is old enough for one with another manner.
+// These get rarer as it lasts, so that errors which take turns do not flood the journal.
+func isMannerDue(began, latestEntry, now time.Time) bool {
+	return now.Sub(latestEntry) >= max(mannerLasts, now.Sub(began)/5)
 }

@@ -80,9 +80,12 @@ func (v *views) restart(e Entry) {
 	v.started, v.lastSign, v.hasStates = e.Time, e.Time, false
 }
 
-// began returns to when an entry dates its change back. No daemon has seen anything before its start.
-func (v *views) began(e Entry) time.Time {
-	return slices.MaxFunc([]time.Time{v.started, e.Time.Add(-duration(e.Unnoticed))}, time.Time.Compare)
+// began returns to when an entry dates its change back.
+func (v *views) began(e Entry) time.Time { return v.back(e, e.Unnoticed) }
+
+// back returns the time some seconds before an entry. No daemon has seen anything before its start.
+func (v *views) back(e Entry, seconds float64) time.Time {
+	return slices.MaxFunc([]time.Time{v.started, e.Time.Add(-duration(seconds))}, time.Time.Compare)
 }
 
 func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
@@ -136,10 +139,10 @@ func (v *views) readTests(e Entry) {
 	}
 	state := availability.ParseState(e.Status)
 	for _, name := range names {
-		if s := v.of(availability.Service, name); state == availability.Unknown {
-			s.Tests.Cut(v.began(e))
-		} else {
-			s.Tests.Note(sighting.Claim{State: state, Weight: sighting.Tested}, v.began(e), forever)
+		tests := &v.of(availability.Service, name).Tests
+		tests.Cut(v.back(e, max(e.Seconds, e.Unnoticed)))
+		if state != availability.Unknown {
+			tests.Note(sighting.Claim{State: state, Weight: sighting.Tested}, v.began(e), forever)
 		}
 	}
 }
@@ -168,8 +171,7 @@ func (v *views) readDuty(e Entry) {
 	case e.Event == Active && !e.Undelivered && e.Reason != "reassert", e.Event == Delivered:
 		note(availability.Up, e.Time)
 	case e.Event == Waited:
-		waited := Entry{Time: e.Time, Unnoticed: e.Seconds}
-		v.of(availability.Service, e.Alias).Views.Insert(sighting.Claim{State: availability.Down, Weight: sighting.FirstHand}, v.began(waited), e.Time)
+		v.of(availability.Service, e.Alias).Views.Insert(sighting.Claim{State: availability.Down, Weight: sighting.FirstHand}, v.back(e, e.Seconds), e.Time)
 	case own.State == availability.Unknown:
 	case e.Event == Inactive:
 		note(availability.Unknown, e.Time)

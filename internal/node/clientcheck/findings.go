@@ -1,0 +1,102 @@
+package clientcheck
+
+import (
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/check"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/report/journal"
+)
+
+// This file records what the tests of this host find. Only a change gets an entry.
+
+const (
+	// erratic is how many recent glitches make a tester a poor witness, as on a lossy network. It then
+	// records nothing but a row of beyondLoss failures.
+	erratic, beyondLoss = 3, 8
+	// manyFindings is how many changes at one time can each have their own error.
+	manyFindings = 10
+)
+
+// finding is a row of equal results.
+type finding struct {
+	state        availability.State
+	since, until time.Time // its first result, and the end of its latest one
+	active       netip.Addr
+	failure      string
+}
+
+// find updates the finding of a series after a test. A success proves the time of its end, and failures that of their beginning.
+func (s *series) find(now time.Time) {
+	next := finding{since: now, until: now, active: s.id.active}
+	isErratic := s.glitches.Count(now) >= erratic
+	switch {
+	case errors.Is(s.err, check.ErrUnknown), isErratic && s.failures < beyondLoss:
+	case s.err == nil:
+		next.state = availability.Up
+	case s.failures < availability.ConfirmingFailures:
+		return
+	default:
+		next.state, next.since, next.failure = availability.Down, s.failingSince, s.err.Error()
+	}
+	if next.state == s.found.state {
+		next.since = s.found.since
+	}
+	s.found = next
+}
+
+// record writes the findings that have changed. A check that has never succeeded has none. The caller holds mu.
+func (t *Tester) record(now time.Time) {
+	found := map[string]finding{}
+	for alias, s := range t.series {
+		if s.found.state != availability.Unknown && t.state.ProvenCheck(alias) == s.id.fingerprint {
+			found[alias] = s.found
+		}
+	}
+	changes := map[string]journal.Entry{}
+	for _, aliases := range []map[string]finding{found, t.recorded} {
+		for alias := range aliases {
+			if before, f := t.recorded[alias], found[alias]; before.state != f.state || before.active != f.active {
+				changes[alias] = f.entryAfter(before, now)
+			}
+		}
+	}
+	t.recorded = found
+	for _, e := range merged(changes) {
+		t.journal.Add(e)
+	}
+}
+
+// entryAfter returns the entry of a finding that follows another one. Either can be the zero value.
+func (f finding) entryAfter(before finding, now time.Time) journal.Entry {
+	ago := func(t time.Time) float64 { return now.Sub(t).Round(time.Millisecond).Seconds() }
+	e := journal.Entry{Time: now, Event: journal.Tried, Status: f.state.String(), Peer: f.active, Error: f.failure}
+	if f.state == availability.Unknown {
+		e.Peer, e.Unnoticed = before.active, ago(before.until)
+		return e
+	}
+	if e.Unnoticed = ago(f.since); before.state != availability.Unknown {
+		e.Seconds = ago(before.until)
+	}
+	return e
+}
+
+// merged returns one entry for the aliases whose entries are alike, so that many do not flood the journal.
+func merged(changes map[string]journal.Entry) (all []journal.Entry) {
+	for _, alias := range slices.Sorted(maps.Keys(changes)) {
+		e := changes[alias]
+		i := slices.IndexFunc(all, func(other journal.Entry) bool {
+			isAsOld := int(other.Unnoticed) == int(e.Unnoticed) && int(other.Seconds) == int(e.Seconds)
+			return isAsOld && other.Status == e.Status && other.Peer == e.Peer && (other.Error == e.Error || len(changes) > manyFindings)
+		})
+		if i < 0 {
+			i, all = len(all), append(all, e)
+		}
+		all[i].Names = append(all[i].Names, alias)
+	}
+	return all
+}

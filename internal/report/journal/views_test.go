@@ -1,0 +1,114 @@
+package journal
+
+import (
+	"encoding/json"
+	"reflect"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/sighting"
+)
+
+// entriesAt reads lines of a second, an event and further fields. All are about web, if they can be.
+func entriesAt(t *testing.T, lines ...string) (all []Entry) {
+	for _, line := range lines {
+		words := append(strings.SplitN(line, " ", 3), "")
+		second, _ := strconv.Atoi(words[0])
+		e := Entry{Time: atSecond(second), Event: Event(words[1])}
+		switch e.Event {
+		case State, Tried:
+			e.Kind, e.Names = availability.Service, []string{"web"}
+		case Active, Inactive, Healthy, Unhealthy, Waited, Tested, TestedSilent, Trouble:
+			e.Alias = "web"
+		}
+		if err := json.Unmarshal([]byte("{"+words[2]+"}"), &e); err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		all = append(all, e)
+	}
+	return all
+}
+
+// laneLetters returns the first ten seconds of web by one log.
+func laneLetters(log sighting.Log, missing int) (letters string) {
+	lane := sighting.Evidence{Logs: []sighting.Log{log}, Missing: missing, Now: atSecond(10)}.Lane(webService, atSecond(0))
+	for second := range 10 {
+		state, _ := lane.At(atSecond(second))
+		letters += string("?.gD"[state])
+	}
+	return letters
+}
+
+func TestViewsOfEachRelease(t *testing.T) {
+	const up, down = `"status": "up"`, `"status": "down"`
+	for name, c := range map[string]struct {
+		lines []string
+		want  string
+	}{
+		"a change is dated back":     {[]string{"0 started", "1 state " + up, `6 state "unnoticed": 2, ` + down, "8 state " + up}, "?...DDDD.."},
+		"a crash":                    {[]string{"0 started", "0 state " + down, "3 alive", "6 started", "7 state " + up}, "DDD????..."},
+		"a stop":                     {[]string{"0 started", "0 state " + up, "3 stopped"}, "...???????"},
+		"a standstill":               {[]string{"0 started", "0 state " + up, `7 unseen "duration": 4`}, "...????..."},
+		"it is given up":             {[]string{"0 started", "0 state " + down, `4 state "status": "withdrawn"`}, "DDDD??????"},
+		"a takeover between looks":   {[]string{"0 started", "0 state " + up, `5 active "cause": {"code": "silent"}, "unnoticed": 2`}, "...DD....."},
+		"starts and stops are cut":   {[]string{"0 state " + down, `5 reloaded "cut": true`}, "?????DDDDD"},
+		"tests":                      {[]string{"0 started", "0 tried " + up, `6 tried "unnoticed": 3, "duration": 4, ` + down, `9 tried "status": "unknown", "unnoticed": 1`}, "..?DDDDD??"},
+		"tests end with a daemon":    {[]string{"0 started", "0 tried " + down, "3 alive", "5 started"}, "DDD???????"},
+		"tests of 0.11":              {[]string{"0 started", "0 state " + up, `4 tested "unnoticed": 2, ` + down, `7 tested "unnoticed": 1`}, "..DDDD...."},
+		"a duty before 0.11":         {[]string{"0 started", "1 active", `5 unhealthy "unnoticed": 1`, "6 healthy", "8 inactive"}, "?...DD..??"},
+		"a standby before 0.11":      {[]string{"0 started", "1 healthy", "3 unhealthy", `4 trouble "cause": {"code": "unreached"}`}, "??????????"},
+		"a wait before 0.11":         {[]string{"0 started", `5 waited "duration": 3`, "5 active"}, "??DDD....."},
+		"a restart before 0.11":      {[]string{"0 started", "0 active", "3 stopped", `4 started "resumed": ["web"]`}, "...?......"},
+		"an upgrade ends a duty too": {[]string{"0 started", "0 active", "3 stopped", `4 started "resumed": ["web"]`, `6 state "names": ["db"], ` + up}, "...?..????"},
+	} {
+		if got := laneLetters(Sightings(thisHost, entriesAt(t, c.lines...), atSecond(10)), 0); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestHostThatWasAloneKnowsLittle(t *testing.T) {
+	var states States
+	entries := entriesAt(t, "0 started")
+	for second := range 10 {
+		look := lookAt(second, availability.Standing{State: availability.Down, Vacant: true})
+		if second == 5 || second == 6 {
+			look.AloneSince = atSecond(2)
+		}
+		entries = append(entries, states.Update(look)...)
+	}
+	if got := laneLetters(Sightings(thisHost, entries, atSecond(10)), 2); got != "DD?????DDD" {
+		t.Error(got)
+	}
+}
+
+func TestViewsCanBeAskedAfterEachEntry(t *testing.T) {
+	asked, unasked := views{host: thisHost}, views{host: thisHost}
+	for _, e := range entriesAt(t, "0 started", `1 state "status": "up"`, `4 alone "unnoticed": 1`, `6 state "status": "down", "unnoticed": 3`, "7 stopped", "8 started") {
+		asked.read(e)
+		asked.until(e.Time)
+		unasked.read(e)
+	}
+	if !reflect.DeepEqual(asked, unasked) {
+		t.Errorf("got %+v, want %+v", asked, unasked)
+	}
+}
+
+// Facts stay small: they lack a short outage soon after its end, and a long one later.
+func TestLatelyHasOnlyHarmsThatCount(t *testing.T) {
+	j, lately := New(Options{}), new(Lately)
+	for _, e := range entriesAt(t, "0 started", `0 state "status": "up"`, `10 state "status": "down"`) {
+		j.Add(e)
+	}
+	hasWeb := func(now time.Time) bool { return len(lately.Log(j, thisHost, now, 10).Subjects) == 1 }
+	if !hasWeb(atSecond(11)) {
+		t.Error("it lacks an outage that lasts")
+	}
+	j.Add(entriesAt(t, `12 state "status": "up"`)[0])
+	if !hasWeb(atSecond(20)) || hasWeb(atSecond(60)) {
+		t.Errorf("after 8 s: %v, after 48 s: %v", hasWeb(atSecond(20)), hasWeb(atSecond(60)))
+	}
+}
