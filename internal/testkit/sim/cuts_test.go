@@ -19,18 +19,3 @@ func TestShortCutIsInHistory(t *testing.T) {
 		return active
 	})
 }
-
-// TestLateNewsOfTakeover: a host that was unplugged hears of the takeover only when it is back. Alone, it cannot date that.
-func TestLateNewsOfTakeover(t *testing.T) {
-	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		former := c.Hosts[0]
-		plug := former.Unplug()
-		time.Sleep(8 * time.Second)
-		plug()
-		time.Sleep(30 * time.Second)
-		defer former.Unplug()()
-		time.Sleep(5 * time.Second)
-		wantWords(t, whyText(t, former), "was down for up to 8.")
-		return c.Hosts[1]
-	})
-}

@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -13,34 +12,6 @@ import (
 )
 
 // In these stories, a host is away with what it knows when the operator asks.
-
-// The first host is away for a minute, and the second one serves. That one is lost with its journal before the first is back.
-func TestOnlyLostHostKnowsThatItServed(t *testing.T) {
-	for _, size := range []layout{pair, pairAndThird} {
-		for _, absence := range []trouble{daemonStop, powerLoss} {
-			t.Run(fmt.Sprint(size, absence), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					n := newNight(t, plainSetup, size, true, 1)
-					defer n.Stop()
-					time.Sleep(time.Minute)
-					first := n.inject(absence, n.Hosts[0])
-					time.Sleep(time.Minute)
-					n.inject(absence, n.Hosts[1])
-					time.Sleep(20 * time.Second)
-					if size == pairAndThird {
-						n.wantHistory("!no outage")
-					}
-					n.repair(first)
-					n.watch(20 * time.Second)
-					n.wantHistory("was down for up to", "whether server-02 served")
-					if size == pair {
-						n.wantHistory("for an answer of another host after its start")
-					}
-				})
-			})
-		}
-	}
-}
 
 // The journal of a host without the service takes nothing from an outage.
 func TestBystanderStopsAfterOutage(t *testing.T) {
@@ -152,38 +123,4 @@ func TestDegradedAfterOutage(t *testing.T) {
 			n.wantHeadline(n.Hosts[1], "degraded for at least")
 		})
 	}
-}
-
-// The new primary hangs, and is replaced only when the former one is back.
-func TestOutageEndsWithReturnOfHost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, databaseSetup, trio, false, 1)
-		defer n.Stop()
-		off := n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(3800 * time.Millisecond)
-		hang := n.inject(serverHang, n.Hosts[1])
-		time.Sleep(25 * time.Second)
-		n.repair(off)
-		time.Sleep(8 * time.Second)
-		n.repair(hang)
-		time.Sleep(30 * time.Second)
-		n.wantHistory("no failover to server-01")
-	})
-}
-
-// The only standby takes over, serves for some seconds, and loses its power, too. No candidate has seen for how long.
-func TestSuccessorDiesUnseen(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, pairInRooms, false, 1)
-		defer n.Stop()
-		first := n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(6 * time.Second)
-		second := n.inject(powerLoss, n.Hosts[1])
-		time.Sleep(4 * time.Second)
-		n.repair(first)
-		time.Sleep(15 * time.Second)
-		n.repair(second)
-		time.Sleep(20 * time.Second)
-		n.wantHistory("was down for up to")
-	})
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
-	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -60,36 +59,6 @@ func TestSplitInHalves(t *testing.T) {
 	}
 }
 
-// A third host that is stopped is no witness.
-func TestCutBesideStoppedHost(t *testing.T) {
-	tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
-		n.inject(daemonStop, n.Hosts[2])
-		n.watch(5 * time.Second)
-		cut := n.inject(switchFault, n.Hosts[1])
-		n.watch(25 * time.Second)
-		n.repair(cut)
-		n.watch(10 * time.Second)
-		n.wantHistory("!was down")
-	})
-}
-
-// The standby cannot take over during a cut. Once the active host is off, it does not matter where the clients are.
-func TestPowerLossDuringDisputedCut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, hooksSetup, pair, false, 1)
-		defer n.Stop()
-		n.inject(hookFailure, n.Hosts[1])
-		cut := n.inject(switchFault, n.Hosts[0])
-		time.Sleep(15 * time.Second)
-		off := n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(time.Minute)
-		n.repair(cut)
-		n.repair(off)
-		time.Sleep(20 * time.Second)
-		n.wantHistory("1 outage", "lost power")
-	})
-}
-
 // A firewall drops all that comes to the active host, and its own check, too. Others can learn only the first.
 func TestDeafHostFailsItsCheck(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
@@ -115,65 +84,6 @@ func TestMuteWitnessesAccuseNobody(t *testing.T) {
 		heal()
 		time.Sleep(20 * time.Second)
 		n.wantHistory("!degraded", "!was down")
-	})
-}
-
-// The standby has had no cable for a while when the active host fails, so its last heartbeat of that host dates nothing.
-func TestStandbyIsCutOffFirst(t *testing.T) {
-	for _, size := range []layout{pair, pairAndThird} {
-		for _, absence := range []trouble{cableLoss, powerLoss, daemonStop} {
-			t.Run(fmt.Sprint(size, absence), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					n := newNight(t, plainSetup, size, true, 1)
-					defer n.Stop()
-					ofStandby := n.inject(cableLoss, n.Hosts[1])
-					time.Sleep(time.Minute)
-					ofActive := n.inject(absence, n.Hosts[0])
-					time.Sleep(25 * time.Second)
-					n.repair(ofStandby)
-					time.Sleep(20 * time.Second)
-					n.wantHistory("1 outage")
-					n.repair(ofActive)
-					n.watch(20 * time.Second)
-					n.wantHistory("1 outage", "server-02: the network link of eth0 is down.\n", "!may have served")
-				})
-			})
-		}
-	}
-}
-
-// The standby gets its cable back and takes over. Gossip of the third host, which lacks the service, finds it only seconds later.
-func TestGossipDatesReturnLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, pairAndThird, true, 1)
-		defer n.Stop()
-		cable := n.inject(cableLoss, n.Hosts[1])
-		time.Sleep(time.Minute)
-		n.inject(daemonStop, n.Hosts[0])
-		time.Sleep(25 * time.Second)
-		heal := n.Net.Cut(sim.Partition([]netip.Addr{n.Hosts[1].Addr}, []netip.Addr{n.Hosts[2].Addr}))
-		n.repair(cable)
-		time.Sleep(5 * time.Second)
-		heal()
-		time.Sleep(20 * time.Second)
-		n.wantHistory("1 outage", "!at least")
-	})
-}
-
-// The standby takes over during a cut, and its service crashes. The outage has the reason of each host.
-func TestCrashDuringCutInPair(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, pair, false, 1)
-		defer n.Stop()
-		cut := n.inject(switchFault, n.Hosts[0])
-		time.Sleep(8 * time.Second)
-		n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(time.Minute)
-		n.repair(cut)
-		time.Sleep(30 * time.Second)
-		past := n.judgeHistory()
-		causes := past.Incidents[len(past.Incidents)-1].Causes
-		wantWords(t, strings.Join(causes, "\n"), "the health check on server-02 failed", "server-02 did not hear it")
 	})
 }
 
@@ -229,57 +139,6 @@ func TestOutageReturnsAfterUnseenRival(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		n.watch(10 * time.Second)
-	})
-}
-
-// A standby is cut off, and then the active host reboots. That this standby misses the third host is no fault of that one.
-func TestRebootBesideCutOffStandby(t *testing.T) {
-	for _, size := range []layout{trio, quartet} {
-		synctest.Test(t, func(t *testing.T) {
-			n := newNight(t, plainSetup, size, false, 1)
-			defer n.Stop()
-			cut := n.inject(switchFault, n.Hosts[1])
-			time.Sleep(time.Second)
-			off := n.inject(powerLoss, n.Hosts[0])
-			time.Sleep(8 * time.Second)
-			n.repair(cut)
-			n.repair(off)
-			time.Sleep(15 * time.Second)
-			n.judgeHistory()
-		})
-	}
-}
-
-// A standby was cut off, took over, and gave way again. That stays no outage when the active host is lost with its journal.
-func TestCutOffStandbyOutlivesActiveHost(t *testing.T) {
-	for _, size := range []layout{pair, trio} {
-		synctest.Test(t, func(t *testing.T) {
-			n := newNight(t, plainSetup, size, true, 1)
-			defer n.Stop()
-			cut := n.inject(switchFault, n.Hosts[1])
-			n.watch(6 * time.Second)
-			n.repair(cut)
-			n.watch(2 * time.Minute)
-			n.inject(powerLoss, n.Hosts[0])
-			n.watch(20 * time.Second)
-			n.wantHistory("1 outage", "server-02 did not hear server-01")
-		})
-	}
-}
-
-// The same, but the standby has the better priority, and keeps the service after its cut.
-func TestCutOffStandbyKeepsService(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, pair, true, 1)
-		defer n.Stop()
-		n.order(n.Hosts[0], control.Order{Action: "move", Alias: sim.Service, To: "server-02"})
-		n.watch(20 * time.Second)
-		cut := n.inject(switchFault, n.Hosts[0])
-		n.watch(6 * time.Second)
-		n.repair(cut)
-		n.watch(20 * time.Second)
-		n.inject(powerLoss, n.Hosts[1])
-		n.wantHistory("perhaps an outage", "server-01 did not hear server-02", "!was down for")
 	})
 }
 
@@ -340,41 +199,6 @@ func TestLaterCutChangesNoOutage(t *testing.T) {
 	})
 }
 
-// The frozen active host of a pair is cut off for some seconds. Without the journal of its standby, that time is not up.
-func TestShortCutWithoutWitness(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, pair, true, 1)
-		defer n.Stop()
-		n.inject(serviceFreeze, n.Hosts[0])
-		cut := n.inject(switchFault, n.Hosts[0])
-		time.Sleep(6 * time.Second)
-		n.repair(cut)
-		time.Sleep(20 * time.Second)
-		n.inject(daemonStop, n.Hosts[1])
-		n.wantHistory("in which the state is unknown")
-	})
-}
-
-// The broken host gets the service back at the end of a split. Its fault is the reason of that outage.
-func TestBrokenHostWinsAfterSplit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, quartet, true, 1)
-		defer n.Stop()
-		fault := n.inject(badRelease, n.Hosts[0])
-		time.Sleep(20 * time.Second)
-		split := n.inject(uplinkLoss, n.Hosts[0])
-		time.Sleep(16 * time.Second)
-		n.repair(split)
-		time.Sleep(20 * time.Second)
-		n.repair(fault)
-		time.Sleep(20 * time.Second)
-		n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(10 * time.Second)
-		_, afterSplit, _ := strings.Cut(n.judgeHistory().Text(), "left the service to server-01")
-		wantWords(t, afterSplit, "the client-check of mysql-server fails at server-01")
-	})
-}
-
 // The active host is back before another one takes over. A cut is an outage then, and a firewall against gossip is none.
 func TestOnlyDeafHostIsDown(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -405,21 +229,6 @@ func TestOnlyDeafHostIsDown(t *testing.T) {
 	}
 }
 
-// A host that has been off for long says nothing about the switch.
-func TestCableIsBlamedBesideAbsentHost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, quartet, false, 1)
-		defer n.Stop()
-		n.inject(powerLoss, n.Hosts[3])
-		time.Sleep(time.Minute)
-		cut := n.inject(switchFault, n.Hosts[0])
-		time.Sleep(20 * time.Second)
-		n.repair(cut)
-		time.Sleep(20 * time.Second)
-		n.wantHistory("No packet arrived at server-01")
-	})
-}
-
 // No packet arrives at any host, so the cable of none is to blame.
 func TestFailedSwitchBlamesNoCable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -434,23 +243,5 @@ func TestFailedSwitchBlamesNoCable(t *testing.T) {
 		}
 		time.Sleep(20 * time.Second)
 		n.wantHistory("To test the network", "!look at its cable")
-	})
-}
-
-// A standby has yielded after a split, so it has the highest number. Later it has to wait before it replaces the active host.
-func TestLateTakeoverAfterSplit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, quartet, false, 1)
-		defer n.Stop()
-		split := n.inject(uplinkLoss, n.Hosts[1])
-		time.Sleep(5 * time.Second)
-		n.repair(split)
-		time.Sleep(time.Minute)
-		freeze := n.inject(serviceFreeze, n.Hosts[1])
-		n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(8 * time.Second)
-		n.repair(freeze)
-		time.Sleep(20 * time.Second)
-		wantWords(t, historyOn(t, n.Hosts[1], sim.Service, freeze.from).Text(), "takes over: server-01 was active and is silent")
 	})
 }

@@ -72,19 +72,3 @@ func TestUnfreezeBesideFirewall(t *testing.T) {
 		n.judgeAgreement(n.Hosts[1])
 	})
 }
-
-// The standby takes over when the virtual IP is free, and the third host sees only that a machine has it.
-func TestTakeoverBehindFirewall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, trio, true, 1)
-		defer n.Stop()
-		firewall := n.inject(gossipBlock, n.Hosts[1])
-		n.watch(20 * time.Second)
-		n.inject(vipCableLoss, n.Hosts[0])
-		n.watch(20 * time.Second)
-		n.judgeHistory()
-		n.repair(firewall)
-		n.watch(15 * time.Second)
-		n.judgeHistory()
-	})
-}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/core/availability"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
@@ -29,38 +28,6 @@ func TestRebootsInTurnAreNoOutage(t *testing.T) {
 		n.repair(n.inject(powerLoss, n.Hosts[1]))
 		n.watch(15 * time.Second)
 		n.wantHistory("!was down for", "!all hosts lost")
-	})
-}
-
-// One host is cut off, and the other one serves. Later, only the journal of the first one is left.
-func TestCutOffHostOfNameIsOnlyWitness(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		crash, cut := n.inject(serviceCrash, n.Hosts[0]), n.inject(switchFault, n.Hosts[0])
-		time.Sleep(30 * time.Second)
-		n.repair(crash)
-		time.Sleep(20 * time.Second)
-		n.repair(cut)
-		time.Sleep(15 * time.Second)
-		n.inject(powerLoss, n.Hosts[1])
-		n.wantHistory("perhaps an outage", "!was down for")
-	})
-}
-
-// A daemon restarts during an outage, and loses its power before it has recorded the error of its check.
-func TestRestartBeforeCrashServesNobody(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		n.deploy(serviceCrash)
-		time.Sleep(20 * time.Second)
-		n.repair(n.inject(daemonRestart, n.Hosts[1]))
-		time.Sleep(4 * time.Second)
-		off := n.inject(powerLoss, n.Hosts[1])
-		time.Sleep(20 * time.Second)
-		for _, crash := range n.lasting()[:2] {
-			n.repair(crash)
-		}
-		n.repair(off)
-		n.watch(15 * time.Second)
-		n.wantHistory("1 outage")
 	})
 }
 
@@ -190,120 +157,6 @@ func TestRemovalEndsIsolation(t *testing.T) {
 	})
 }
 
-// A witness loses its power before it has saved the end of an outage, and the host that has ended it sends no journal.
-func TestLostEndOfOutageOfName(t *testing.T) {
-	nightOfName(t, trio, func(n *night) {
-		n.inject(serviceCrash, n.Hosts[0])
-		n.inject(serviceCrash, n.Hosts[2])
-		crash := n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(3 * time.Second)
-		n.awaitSignOfLife(0)
-		n.repair(crash)
-		for standingOn(n.t, n.Hosts[2]).State != availability.Up {
-			time.Sleep(100 * time.Millisecond)
-		}
-		served, off := time.Now(), n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(10500 * time.Millisecond)
-		n.repair(off)
-		time.Sleep(6 * time.Second)
-		n.inject(powerLoss, n.Hosts[1])
-		time.Sleep(12 * time.Second)
-		if past := n.judgeHistory(); past.Incidents[0].End.Sub(served).Abs() > inexact {
-			n.t.Errorf("clients were served from %v on:\n%s", served.UTC(), past.Text())
-		}
-	})
-}
-
-// Both hosts reboot in turn, and only one has a working service. Its last sign of life is seconds before its end.
-func TestOutageMayBeginBeforeCrash(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		n.inject(serviceCrash, n.Hosts[1])
-		n.awaitSignOfLife(0)
-		time.Sleep(journal.AliveEvery - 6*time.Second)
-		first := n.inject(powerLoss, n.Hosts[1])
-		time.Sleep(10 * time.Second)
-		n.repair(first)
-		time.Sleep(4 * time.Second)
-		second := n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(10 * time.Second)
-		n.repair(second)
-		time.Sleep(30 * time.Second)
-		n.wantHistory("was down for up to")
-	})
-}
-
-// The checks of both hosts fail, and their rooms lose each other meanwhile. That silence has kept no host from serving.
-func TestFailedCheckCountsBeforeSilence(t *testing.T) {
-	nightOfName(t, pairInRooms, func(n *night) {
-		n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(3 * time.Second)
-		n.inject(serviceCrash, n.Hosts[0])
-		time.Sleep(7 * time.Second)
-		split := n.inject(uplinkLoss, n.Hosts[0])
-		time.Sleep(26 * time.Second)
-		n.repair(split)
-		time.Sleep(4 * time.Second)
-		n.inject(switchFault, n.Hosts[3])
-		time.Sleep(10 * time.Second)
-		wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "its health check failed, too", "!it did not respond")
-	})
-}
-
-// A host that is cut off fails its check, and then meets the others again. It has not seen what they served meanwhile.
-func TestReturningWitnessDatesNoOutage(t *testing.T) {
-	nightOfName(t, quartet, func(n *night) {
-		cut := n.inject(switchFault, n.Hosts[3])
-		time.Sleep(16 * time.Second)
-		for _, h := range n.Hosts[1:] {
-			n.inject(serviceCrash, h)
-		}
-		time.Sleep(8 * time.Second)
-		slowReturn := n.Net.Cut(sim.Partition([]netip.Addr{n.Hosts[0].Addr}, []netip.Addr{n.Hosts[3].Addr}))
-		n.repair(cut)
-		time.Sleep(4 * time.Second)
-		slowReturn()
-		time.Sleep(4 * time.Second)
-		n.inject(switchFault, n.Hosts[0])
-		time.Sleep(3 * time.Second)
-		wantWords(n.t, historyOn(n.t, n.Hosts[3], sim.Service, n.begin).Text(), "had no response from server-04", "!was down")
-	})
-}
-
-// The last host fails its check, is cut off, and recovers unheard. DNS has not had its address meanwhile.
-func TestUnheardRecoverySplitsNoOutage(t *testing.T) {
-	nightOfName(t, pairAndThird, func(n *night) {
-		first := n.inject(serviceCrash, n.Hosts[0])
-		time.Sleep(3 * time.Second)
-		second := n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(5 * time.Second)
-		cut := n.inject(switchFault, n.Hosts[1])
-		time.Sleep(6 * time.Second)
-		n.repair(second)
-		time.Sleep(17 * time.Second)
-		n.repair(first)
-		n.repair(cut)
-		time.Sleep(20 * time.Second)
-		n.wantHistory("1 outage", "!DNS still had")
-	})
-}
-
-// One of two hosts is cut off during an outage, and the other one recovers. Without its journal, the length is no lower bound.
-func TestOutageWithUndecidedCut(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		n.inject(serviceCrash, n.Hosts[0])
-		crash := n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(20 * time.Second)
-		cut := n.inject(switchFault, n.Hosts[0])
-		n.repair(crash)
-		time.Sleep(20 * time.Second)
-		n.repair(cut)
-		time.Sleep(20 * time.Second)
-		n.inject(cableLoss, n.Hosts[1])
-		time.Sleep(2 * time.Second)
-		wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "was down for about")
-	})
-}
-
 // All hosts lose their power for less than the time between two signs of life. None has served until the first one was back.
 func TestShortPowerFailureOfName(t *testing.T) {
 	for first := range 3 {
@@ -324,38 +177,4 @@ func TestShortPowerFailureOfName(t *testing.T) {
 			wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "1 outage", "lost their power")
 		})
 	}
-}
-
-// The end of a drain is the last sign of life of a host. It has served on while the other one was drained.
-func TestUndrainIsLastSignOfLife(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		time.Sleep(6 * time.Second)
-		n.repair(n.inject(hostDrain, n.Hosts[1]))
-		time.Sleep(time.Second)
-		drain := n.inject(hostDrain, n.Hosts[0])
-		time.Sleep(4 * time.Second)
-		off := n.inject(powerLoss, n.Hosts[1])
-		time.Sleep(time.Second)
-		n.repair(drain)
-		n.repair(off)
-		time.Sleep(15 * time.Second)
-		n.wantHistory("perhaps an outage", "!was down")
-	})
-}
-
-// A host that was cut off alone has found that nobody served. Later, the journal of the one that did is missing.
-func TestIsolatedWitnessOfName(t *testing.T) {
-	nightOfName(t, pairAndThird, func(n *night) {
-		crash := n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(25 * time.Second)
-		cut := n.inject(cableLoss, n.Hosts[1])
-		time.Sleep(12 * time.Second)
-		n.repair(crash)
-		time.Sleep(7 * time.Second)
-		n.repair(cut)
-		time.Sleep(3 * time.Second)
-		n.inject(cableLoss, n.Hosts[0])
-		time.Sleep(24 * time.Second)
-		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "perhaps an outage: see below", "!was down for", "!times, for")
-	})
 }

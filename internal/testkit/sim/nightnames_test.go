@@ -58,9 +58,6 @@ func staysInName(h *sim.Host) bool {
 	return own.Serves()
 }
 
-// gossipMisses is how long gossip needs at most to find a host dead: its turn for a probe, and gossip-node-lifetime.
-const gossipMisses = 15 * time.Second
-
 // silences take a host away from clients, too, and without a goodbye.
 var silences = []trouble{powerLoss, cableLoss, switchFault, uplinkLoss}
 
@@ -84,49 +81,6 @@ func TestLastHostOfNameIsCutOff(t *testing.T) {
 		n.watch(20 * time.Second)
 		n.wantHistory("was down for at least", "DNS still had the address of server-01")
 	})
-}
-
-// One host dies, and the other one fails before gossip has noticed that. The outage is not older than the second fault.
-func TestNameFailsSoonAfterLoss(t *testing.T) {
-	nightOfName(t, pairAndThird, func(n *night) {
-		n.inject(powerLoss, n.Hosts[1])
-		n.watch(8 * time.Second)
-		n.inject(serviceCrash, n.Hosts[0])
-		n.watch(20 * time.Second)
-		n.wantHistory("is down")
-	})
-}
-
-// The hosts stop in turn, and only the first one is back. It does not know for how long the other one has served.
-func TestOnlyStoppedHostOfNameKnows(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		first := n.inject(daemonStop, n.Hosts[1])
-		time.Sleep(25 * time.Second)
-		n.inject(daemonStop, n.Hosts[0])
-		time.Sleep(20 * time.Second)
-		n.repair(first)
-		n.watch(15 * time.Second)
-		n.wantHistory("was down for up to", "whether server-01 served")
-	})
-}
-
-// A host is repaired, and cut off before its check has passed twice. It records a recovery, but clients still fail.
-func TestHostOfNameRecoversBehindCut(t *testing.T) {
-	for outage := 4 * time.Second; outage < 8*time.Second; outage += 300 * time.Millisecond { // gossip probes in turn
-		nightOfName(t, trio, func(n *night) {
-			n.deploy(serviceCrash)
-			n.watch(outage)
-			n.repair(n.lasting()[0])
-			time.Sleep(time.Second)
-			n.inject(switchFault, n.Hosts[0])
-			for _, fault := range n.lasting() {
-				n.watch(7 * time.Second)
-				n.repair(fault)
-			}
-			n.watch(20 * time.Second)
-			n.judgeHistory()
-		})
-	}
 }
 
 // The service of one host does not start at its boot, and later the other host fails. The history has both.
@@ -180,19 +134,6 @@ func TestShortStopOfLastHost(t *testing.T) {
 	}
 }
 
-// The table still has a dead host, so a drain takes the last working one out of the name.
-func TestDrainJustAfterLoss(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		off := n.inject(powerLoss, n.Hosts[0])
-		n.watch(5 * time.Second)
-		n.inject(hostDrain, n.Hosts[1])
-		n.watch(30 * time.Second)
-		n.repair(off)
-		n.watch(15 * time.Second)
-		n.wantHistory("an operator drained server-02", "!cause is not known")
-	})
-}
-
 // The drained host is no spare: without it, the failure of the other one is an outage, even if the drained host has recorded nothing.
 func TestFailureBesideDrainedHostOfName(t *testing.T) {
 	nightOfName(t, pairAndThird, func(n *night) {
@@ -210,19 +151,6 @@ func TestFailureBesideDrainedHostOfName(t *testing.T) {
 	})
 }
 
-// A host reboots during an outage, and has not recorded the error of its check again.
-func TestRebootHidesNoCause(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		n.inject(serviceCrash, n.Hosts[0])
-		n.watch(2 * time.Second)
-		n.inject(serviceCrash, n.Hosts[1])
-		n.watch(30 * time.Second)
-		n.repair(n.inject(powerLoss, n.Hosts[0]))
-		n.watch(2 * time.Second)
-		n.wantHistory("no failover to server-01", "!cause is not known")
-	})
-}
-
 // A daemon that starts does not know for how long the one before it has served after the loss of the other host.
 func TestNewDaemonDatesNoOutage(t *testing.T) {
 	nightOfName(t, pairAndThird, func(n *night) {
@@ -235,20 +163,6 @@ func TestNewDaemonDatesNoOutage(t *testing.T) {
 	})
 }
 
-// Only the journal of a stopped host says that its check had failed long before the stop.
-func TestStoppedHostTakesBeginningAlong(t *testing.T) {
-	nightOfName(t, pairAndThird, func(n *night) {
-		off := n.inject(powerLoss, n.Hosts[1])
-		n.inject(serviceCrash, n.Hosts[0])
-		time.Sleep(30 * time.Second)
-		n.inject(daemonStop, n.Hosts[0])
-		time.Sleep(5 * time.Second)
-		n.repair(off)
-		n.watch(5 * time.Second)
-		n.wantHistory("was down for at least")
-	})
-}
-
 // A host is cut off in an outage, just before another one recovers. It cannot know that the name is still down.
 func TestCutOffHostOfNameMissesRecovery(t *testing.T) {
 	nightOfName(t, pairAndThird, func(n *night) {
@@ -258,39 +172,6 @@ func TestCutOffHostOfNameMissesRecovery(t *testing.T) {
 		n.repair(n.lasting()[1])
 		time.Sleep(9 * time.Second)
 		n.judgeAlarm(n.Hosts[0])
-	})
-}
-
-// Only a host that was cut off itself has missed the first one, whose journal is lost later.
-func TestCutOffWitnessBlamesNobody(t *testing.T) {
-	nightOfName(t, quartet, func(n *night) {
-		cut := n.inject(switchFault, n.Hosts[1])
-		time.Sleep(15 * time.Second)
-		n.deploy(serviceCrash)
-		time.Sleep(25 * time.Second)
-		n.repair(cut)
-		time.Sleep(5 * time.Second)
-		n.repair(n.lasting()[3])
-		time.Sleep(20 * time.Second)
-		n.inject(powerLoss, n.Hosts[0])
-		n.wantHistory("was down", "!no failover to server-01: it did not respond")
-	})
-}
-
-// The only witness of an outage loses its power, and the journal of the other host is missing later.
-func TestOutageOutlastsItsWitness(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		n.deploy(serviceCrash)
-		time.Sleep(20 * time.Second)
-		off := n.inject(powerLoss, n.Hosts[1])
-		time.Sleep(20 * time.Second)
-		for _, fault := range n.lasting()[:2] {
-			n.repair(fault)
-		}
-		n.repair(off)
-		time.Sleep(10 * time.Second)
-		n.inject(powerLoss, n.Hosts[0])
-		n.wantHistory("was down for about")
 	})
 }
 

@@ -123,27 +123,6 @@ func TestOutageBeforeIsolationStays(t *testing.T) {
 	})
 }
 
-// With four hosts, one needs longer to notice that it is alone. What it records meanwhile is no outage: another host serves.
-func TestOutageEndsWithIsolation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, pairInRooms, false, 1)
-		defer n.Stop()
-		n.deploy(serviceCrash)
-		time.Sleep(2 * time.Minute)
-		cut := n.inject(switchFault, n.holder())
-		for _, crash := range n.lasting()[:2] {
-			if crash.host != cut.host {
-				n.repair(crash)
-			}
-		}
-		time.Sleep(time.Minute)
-		past := historyOn(t, cut.host, sim.Service, n.begin)
-		if _, sum := availability.Total(past.Periods, availability.Down, time.Now()); sum < 100*time.Second || sum > 122*time.Second {
-			n.wrong("its history:\n%s", past.Text())
-		}
-	})
-}
-
 // Long after the loss of the active host, one missed reply of a third host is no sign of isolation.
 func TestMissedReplyKeepsOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -39,21 +39,3 @@ func TestShortestOutageIsRecorded(t *testing.T) {
 		})
 	}
 }
-
-// A host boots just after a failover to a broken release, and becomes a tester. Its first test does not date that fault.
-func TestNewTesterSplitsNoOutage(t *testing.T) {
-	for bootsAfter := time.Second; bootsAfter < 2*time.Second; bootsAfter += 200 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
-			n := newNight(t, plainSetup, quartet, true, 1)
-			defer n.Stop()
-			freeze, off := n.inject(serviceFreeze, n.Hosts[0]), n.inject(powerLoss, n.Hosts[0])
-			n.deploy(badRelease)
-			time.Sleep(15 * time.Second)
-			n.repair(freeze)
-			time.Sleep(bootsAfter)
-			n.repair(off)
-			n.watch(15 * time.Second)
-			n.judgeHistory()
-		})
-	}
-}

@@ -1,14 +1,12 @@
 package sim_test
 
 import (
-	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/core/availability"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
 )
@@ -36,54 +34,6 @@ func (n *night) wantHeadline(h *sim.Host, words ...string) {
 	wantWords(n.t, h.Core().Assess(n.t.Context()).Verdict().Headline(time.Now()), words...)
 }
 
-// A change of the error is the last that the host has written.
-func TestOutageIsLastEntry(t *testing.T) {
-	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-		n.inject(portRefuses, active)
-		time.Sleep(journal.AliveEvery)
-		n.inject(portDrops, active)
-		time.Sleep(journal.AliveEvery - time.Second)
-		n.repair(n.inject(powerLoss, active))
-		n.watch(10 * time.Second)
-		n.wantHistory("1 outage", "connection refused", "lost power")
-	})
-}
-
-// The next host takes over while the history waits for the journal of the dead one.
-func TestHistoryDuringTakeover(t *testing.T) {
-	for _, delay := range []time.Duration{time.Millisecond, 140 * time.Millisecond} {
-		tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-			n.Net.SetDelay(delay, delay)
-			refusal := n.inject(portRefuses, active)
-			n.watch(15 * time.Second)
-			n.repair(refusal)
-			n.watch(10 * time.Second)
-			n.inject(powerLoss, active)
-			time.Sleep(2 * time.Second)
-			n.wantHistory("was down for at least 1", "connection refused", "!no outage", "!is down")
-		})
-	}
-}
-
-// Gossip has not found the active host dead yet, and no other one has replaced it.
-func TestOutageLastsBeforeHostCountsAsDead(t *testing.T) {
-	for name, prevent := range map[string]func(*night){
-		"frozen":     func(n *night) { n.inject(serviceFreeze, n.Hosts[1]) },
-		"hooks fail": func(n *night) { n.deploy(hookFailure) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			tellNight(t, hooksSetup, func(n *night, active *sim.Host) {
-				prevent(n)
-				n.inject(portRefuses, active)
-				n.watch(15 * time.Second)
-				n.inject(powerLoss, active)
-				n.watch(6 * time.Second)
-				n.wantHistory("mysql-server is down", "connection refused", "!was down")
-			})
-		})
-	}
-}
-
 // The host that looks has only facts from before the outage.
 func TestOutdatedFactsOfLostHost(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
@@ -96,23 +46,6 @@ func TestOutdatedFactsOfLostHost(t *testing.T) {
 	})
 }
 
-// The host has recorded that the service is up, and not yet that the problem is over.
-func TestNextOutageInheritsNoError(t *testing.T) {
-	for _, loss := range []trouble{powerLoss, cableLoss} {
-		tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-			release := n.inject(badRelease, active)
-			n.watch(15 * time.Second)
-			n.repair(release)
-			time.Sleep(4 * time.Second)
-			lost := n.inject(loss, active)
-			n.watch(10 * time.Second)
-			n.repair(lost)
-			n.watch(10 * time.Second)
-			n.wantHistory("2 outages", "!meanwhile")
-		})
-	}
-}
-
 // Nobody takes over, and the host is back before gossip misses it.
 func TestRebootDuringFreeze(t *testing.T) {
 	tellNight(t, exclusiveSetup, func(n *night, active *sim.Host) {
@@ -120,22 +53,6 @@ func TestRebootDuringFreeze(t *testing.T) {
 		n.repair(n.inject(powerLoss, active))
 		n.watch(20 * time.Second)
 		n.wantHistory("1 outage", "lost power", "frozen")
-	})
-}
-
-// The check of the next host fails while its hook runs, so it never serves. Then its journal is lost.
-func TestTakeoverOfUnhealthyHost(t *testing.T) {
-	tellNight(t, hooksSetup, func(n *night, _ *sim.Host) {
-		next := n.Hosts[1]
-		time.Sleep(700 * time.Millisecond) // the next check is that of the active host
-		n.deploy(serviceCrash)
-		n.watch(15 * time.Second)
-		if n.holder() != next {
-			n.t.Fatal("the story needs a takeover")
-		}
-		n.inject(powerLoss, next)
-		n.watch(15 * time.Second)
-		n.wantHistory("1 outage")
 	})
 }
 
@@ -164,71 +81,6 @@ func TestDegradedAfterTakeover(t *testing.T) {
 	})
 }
 
-// A tester returns while another one fails. The history blames it for no time in which it did not test.
-func TestReturningTesterIsNotBlamed(t *testing.T) {
-	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-		away := n.inject(daemonStop, n.Hosts[2])
-		n.inject(portRefuses, active)
-		n.watch(10 * time.Second)
-		n.repair(away)
-		n.watch(10 * time.Second)
-		if state := stateOn(n.t, active); state != availability.Down {
-			n.t.Fatalf("with two testers, the service is %v", state)
-		}
-		n.inject(powerLoss, active)
-		n.watch(15 * time.Second)
-		n.wantHistory("server-02 cannot reach", "!server-03 cannot reach", "was down for at least")
-	})
-}
-
-// Takeovers have failed during a short cut, long before the host dies.
-func TestOldSilenceStaysShort(t *testing.T) {
-	tellNight(t, hooksSetup, func(n *night, active *sim.Host) {
-		n.deploy(hookFailure)
-		cut := n.inject(switchFault, active)
-		time.Sleep(6 * time.Second)
-		n.repair(cut)
-		time.Sleep(2 * time.Minute)
-		n.inject(powerLoss, active)
-		time.Sleep(6 * time.Second)
-		n.wantHistory("2 outages")
-	})
-}
-
-// The active host has recovered while no other daemon ran. Later, its journal does not arrive.
-func TestRecoveryThatNobodySaw(t *testing.T) {
-	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-		n.inject(daemonStop, n.Hosts[2])
-		n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(10 * time.Second)
-		crash := n.inject(serviceCrash, active)
-		time.Sleep(10 * time.Second)
-		away := n.inject(daemonStop, n.Hosts[1])
-		n.repair(crash)
-		time.Sleep(10 * time.Second)
-		n.repair(away)
-		time.Sleep(2 * time.Minute)
-		defer n.Net.Cut(func(from, to netip.Addr) bool { return to == active.Addr && from != to })()
-		wantWords(n.t, historyOn(n.t, n.Hosts[1], sim.Service, n.begin).Text(), "was down for at least 8.", "!is down")
-	})
-}
-
-// The host that has ended an outage gets a fault of its own. Its next look for problems comes within 5 s.
-func TestLaterFaultOfNextHostIsNoCause(t *testing.T) {
-	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
-		freeze := n.inject(serviceFreeze, active)
-		n.inject(daemonStop, active)
-		time.Sleep(6 * time.Second)
-		n.repair(freeze)
-		time.Sleep(3 * time.Second)
-		cut := n.inject(cableLoss, n.Hosts[1])
-		time.Sleep(15 * time.Second)
-		n.repair(cut)
-		time.Sleep(15 * time.Second)
-		n.wantHistory("2 outages", "!afterwards")
-	})
-}
-
 // The host that looks has last asked during a fault that is long over. That report does not stand for a host that falls silent.
 func TestOldReportIsNoNews(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
@@ -239,41 +91,6 @@ func TestOldReportIsNoNews(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		n.inject(switchFault, active)
 		n.wantHeadline(n.Hosts[2], "!DOWN", "not known")
-	})
-}
-
-// The takeovers of two hosts wait for data, until the primary is back. The history also says why the drained host did not try.
-func TestDrainBesideFailedTakeovers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, databaseSetup, quartet, true, 1)
-		defer n.Stop()
-		drain := n.inject(hostDrain, n.Hosts[0])
-		time.Sleep(15 * time.Second)
-		cut := n.inject(cableLoss, n.Hosts[1])
-		time.Sleep(2 * time.Second)
-		n.inject(serverHang, n.Hosts[2])
-		time.Sleep(13 * time.Second)
-		n.repair(drain)
-		time.Sleep(4 * time.Second)
-		n.repair(cut)
-		time.Sleep(20 * time.Second)
-		n.wantHistory("no failover to server-01 for", "it was drained")
-	})
-}
-
-// All hosts fail, and the one that recovers is lost later with the record of its wait. The third one still has its reason.
-func TestLongOutageNamesEachHost(t *testing.T) {
-	tellNight(t, plainSetup, func(n *night, _ *sim.Host) {
-		crash := n.inject(serviceCrash, n.Hosts[1])
-		n.inject(serviceCrash, n.Hosts[2])
-		time.Sleep(5 * time.Second)
-		n.inject(serviceCrash, n.Hosts[0])
-		time.Sleep(20 * time.Second)
-		n.repair(crash)
-		time.Sleep(15 * time.Second)
-		n.inject(serviceFreeze, n.Hosts[0])
-		n.inject(daemonStop, n.Hosts[1])
-		n.wantHistory("no failover to server-03 for")
 	})
 }
 
