@@ -151,6 +151,9 @@ func (c *causes) readDaemon(e Entry) {
 	case Started:
 		if c.run != nil {
 			crash := c.of(e, sighting.Crashed, "")
+			if crash.RanOn = e.Boot != "" && e.Boot == c.run.Boot; !crash.RanOn && e.Boot != "" && c.run.Boot != "" {
+				crash.Code = sighting.PowerLost
+			}
 			c.endRun(crash, c.alive)
 		}
 		c.end(slot{name: ofDaemon}, e.Time)
