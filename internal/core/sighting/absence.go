@@ -24,7 +24,7 @@ func (e Evidence) Causes(since time.Time) (all []Sighting[Cause]) {
 	for _, l := range e.Logs {
 		for _, c := range l.Causes {
 			switch {
-			case c.To.Before(since):
+			case c.To.Before(since), c.Saw.isFailedTest() && c.Saw.Other.IsValid(): // the lane says what one tester counts for
 			case c.Saw.isAway() || c.Saw.Code == Silent:
 				absences = append(absences, c)
 			case c.Saw.Code == Yielded:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 )
 
@@ -94,7 +95,7 @@ func (q inquiry) causes() []Sighting[Cause] {
 	if isStranded {
 		obstacles = q.obstacles(all)
 	}
-	if wait, found := q.longestWait(isStranded, obstacles); found {
+	if wait, found := q.longestWait(isStranded, slices.Concat(all, obstacles)); found {
 		obstacles = append([]Sighting[Cause]{wait}, obstacles...)
 	}
 	all = append(all[:min(len(all), max(maxCauses-len(obstacles), maxCauses/2))], obstacles...)
@@ -120,7 +121,7 @@ func (q inquiry) failures() (all []Sighting[Cause]) {
 		return cmp.Or(a.Saw.vagueness()-b.Saw.vagueness(), len(b.Saw.User)-len(a.Saw.User), byBeginning(a, b))
 	})
 	for _, c := range signs {
-		if !slices.ContainsFunc(all, func(told Sighting[Cause]) bool { return covers(told, c) }) {
+		if !slices.ContainsFunc(all, func(told Sighting[Cause]) bool { return q.covers(told, c) }) {
 			all = append(all, c)
 		}
 	}
@@ -144,13 +145,16 @@ func (c Cause) isFailedTest() bool {
 }
 
 // covers reports whether a cause adds nothing to one that says more: it repeats that, begins with it, or follows from it.
-func covers(told, c Sighting[Cause]) bool {
+func (q inquiry) covers(told, c Sighting[Cause]) bool {
 	a, b := told.Saw, c.Saw
-	if a.Code == b.Code && a.Problem == b.Problem && (a.Host == b.Host || a.Problem != "" || a.Host == b.Other && a.Other == b.Host) {
+	if a.Code == b.Code && a.Problem == b.Problem && (a.Host == b.Host || a.Problem != "") {
 		return true
 	}
 	follows := c.From.Sub(told.From).Abs() < together || c.From.After(told.From) && c.From.Before(told.To)
-	return follows && (a.Host == b.Host || b.isFailedTest())
+	if b.isFailedTest() { // one that goes on has found another fault
+		return follows && q.within(c).To.Sub(told.To) < together
+	}
+	return follows && (a.Host == b.Host || a.Code == Unheard && b.Code == Unheard)
 }
 
 // hitsClients reports whether the host of a cause had clients when that began, or was about to get them.
@@ -245,7 +249,7 @@ func (q inquiry) obstacles(failed []Sighting[Cause]) (all []Sighting[Cause]) {
 }
 
 // longestWait returns what has delayed the next host most, or any host if the outage is stranded. Equal waits are added up.
-func (q inquiry) longestWait(isStranded bool, obstacles []Sighting[Cause]) (longest Sighting[Cause], found bool) {
+func (q inquiry) longestWait(isStranded bool, told []Sighting[Cause]) (longest Sighting[Cause], found bool) {
 	type key struct {
 		code Code
 		host netip.Addr
@@ -256,9 +260,10 @@ func (q inquiry) longestWait(isStranded bool, obstacles []Sighting[Cause]) (long
 		if c = q.within(c); !c.Saw.IsWait() || c.Length() <= 0 {
 			continue
 		}
-		isHindered := slices.ContainsFunc(obstacles, func(d Sighting[Cause]) bool { return d.Saw.Host == c.Saw.Host })
+		isForItself := c.Saw.Code == WaitHealth || c.Saw.Code == WaitOrder || c.Saw.Code == Code(cause.WaitObstacle.Code)
+		isTold := isForItself && slices.ContainsFunc(told, func(d Sighting[Cause]) bool { return d.Saw.Host == c.Saw.Host })
 		isHold := c.Saw.Code == WaitOrder && c.Saw.User != ""
-		if isHold || isHindered || !isStranded && isNextKnown && !q.servesNext(c.Saw.Host) {
+		if isHold || isTold || !isStranded && isNextKnown && !q.servesNext(c.Saw.Host) {
 			continue
 		}
 		k := key{c.Saw.Code, c.Saw.Host}

@@ -260,9 +260,12 @@ func (c *causes) readProblem(e Entry) {
 			}
 		}
 	case State:
-		if what.Code = harms[e.Status]; row.Clients == problem.Harmless {
+		switch what.Code = harms[e.Status]; {
+		case row.Code == problem.LinkDown.Code:
+			what.Code = sighting.LinkDown
+		case row.Clients == problem.Harmless: // such as a failed check, which has its own entry
 			what.Code = ""
-		} else if e.Static {
+		case e.Static:
 			what.Code = sighting.Withheld
 		}
 		c.readState(e, what)

@@ -199,6 +199,10 @@ func (r Reason) text() string {
 		return "{user} moved it away from {node}"
 	case (code == sighting.Unserved || code == sighting.PartlyServed) && hasOther:
 		return "the client-check from {other} failed at {node}"
+	case code == sighting.LinkDown && r.cause.Problem != "":
+		return "the network link of {node} was down"
+	case w.text == "{detail}" && r.Detail == "":
+		return "it counted as down on {node}"
 	case code == sighting.Unknown && r.Node.IsValid():
 		return "{node} reported that it could not serve; why is not known without its journal"
 	case code == sighting.WaitLease && len(r.Hosts) > 0:
@@ -225,14 +229,10 @@ func (r Reason) fill(text string, name namer, alias string) string {
 	for _, h := range r.Hosts {
 		hosts = append(hosts, name(h))
 	}
-	user := cmp.Or(r.User, "an operator")
-	if r.From.IsValid() {
-		user += " on " + name(r.From)
-	}
 	return strings.NewReplacer(
 		"{node}", name(r.Node), "{other}", name(r.Other), "{hosts}", brief(hosts), "{alias}", alias,
-		"{product}", r.Product, "{detail}", withoutStop(r.Detail), "{user}", user, "{keys}", strings.Join(r.Keys, ", "),
-		"{seconds}", exactly(time.Duration(r.Seconds*float64(time.Second))),
+		"{product}", r.Product, "{detail}", withoutStop(r.Detail), "{user}", name.operator(r.User, r.From), "{keys}", strings.Join(r.Keys, ", "),
+		"{seconds}", exactly(seconds(r.Seconds)),
 	).Replace(shell.QuoteIn(text, "{alias}", alias))
 }
 

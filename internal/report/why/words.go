@@ -56,7 +56,7 @@ func (t *timeline) sentence(e *entry, aliases []string) string {
 		if e.Reason == cause.MoveOrder.End() { // the reason of the takeover says that
 			return ""
 		}
-		return with(t.operator(e.User, e.From)+" "+e.Why, e.Error)
+		return with(namer(t.name).operator(e.User, e.From)+" "+e.Why, e.Error)
 	case journal.Joined, journal.Lost, journal.Left, journal.Removed:
 		return t.name(e.Peer) + ofPeers[e.Event]
 	case journal.Seen:
@@ -92,10 +92,10 @@ func (t *timeline) sentence(e *entry, aliases []string) string {
 }
 
 // operator returns the user who gave a command, with the host on which that happened, if it is known.
-func (t *timeline) operator(user string, from netip.Addr) string {
+func (name namer) operator(user string, from netip.Addr) string {
 	user = cmp.Or(user, "an operator")
 	if from.IsValid() {
-		return user + " on " + t.name(from)
+		return user + " on " + name(from)
 	}
 	return user
 }
