@@ -39,26 +39,35 @@ func (o takeover) first() *entry {
 	return o.active
 }
 
-// whyTaken returns why a host took over: what began the outage of that time, or else what had just
-// happened to the host before it.
+// whyTaken returns why a host took over: what had happened to the host before it, by the outage of that
+// time or else by all causes. If there was no such host, it returns what began that outage.
 func whyTaken(past sighting.Past, first *entry) Reason {
-	isFree := isOneOf(first.Cause, cause.Free, cause.Started, cause.TakenBack)
-	for _, o := range slices.Backward(courseOf(past, first.Alias).Outages) {
-		if (span{o.From, o.To}).widened(moment).has(first.Time) && o.Causes[0].Saw.Code != sighting.Unknown && !o.Causes[0].Saw.IsWait() {
-			return reasonOf(o.Causes[0])
+	var ofOutage []seenCause
+	for _, o := range courseOf(past, first.Alias).Outages {
+		if (span{o.From, o.To}).widened(moment).has(first.Time) {
+			ofOutage = o.Causes
 		}
 	}
-	if isFree {
-		return Reason{Code: sighting.Free, Node: first.host}
+	isFailure := func(c seenCause) bool {
+		return !c.Saw.IsWait() && !slices.Contains([]Code{sighting.Changed, sighting.Free, sighting.Unknown}, c.Saw.Code)
 	}
-	for _, c := range slices.Backward(past.Causes) {
+	recent := selected(past.Causes, func(c seenCause) bool {
 		concerns := c.Saw.Subject.Name == "" || c.Saw.Subject == availability.OfService(first.Alias)
-		isJustBefore := c.Overlaps(first.Time.Add(-together), first.Time)
-		if concerns && isJustBefore && c.Saw.Host == first.Cause.Node && c.Saw.Problem == "" && !c.Saw.IsWait() {
+		return concerns && c.Saw.Problem == "" && c.Overlaps(first.Time.Add(-together), first.Time)
+	})
+	slices.Reverse(recent)
+	for _, c := range slices.Concat(ofOutage, recent) {
+		if isFailure(c) && c.Saw.Host == first.Cause.Node {
 			return reasonOf(c)
 		}
 	}
-	return Reason{Code: sighting.Unknown, Node: first.Cause.Node}
+	switch {
+	case len(ofOutage) > 0 && isFailure(ofOutage[0]):
+		return reasonOf(ofOutage[0])
+	case isOneOf(first.Cause, cause.Free, cause.Started, cause.TakenBack):
+		return Reason{Code: sighting.Free, Node: first.host}
+	}
+	return Reason{Code: sighting.Unknown}
 }
 
 // Taken is a takeover. Why is what follows "because", without errors and other details.

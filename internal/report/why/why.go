@@ -16,6 +16,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"sort"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -106,16 +107,27 @@ func (p *present) latestOn(host netip.Addr, is func(*entry) bool) *entry {
 	return last(p.entries[p.Alias], func(e *entry) bool { return e.host == host && is(e) })
 }
 
+// latestChange returns when the latest takeover began, or when its host released the service; zero: no journal has one.
+func (p *present) latestChange() time.Time {
+	active := last(p.entries[p.Alias], (*entry).isTakeover)
+	if active == nil {
+		return time.Time{}
+	}
+	if t := p.takeoverOf(p.Alias, active.host); t.active == active {
+		return t.first().Time
+	}
+	return cmp.Or(p.latestOn(active.host, func(e *entry) bool { return e.is(journal.Inactive) }), active).Time
+}
+
 // latestEvents returns the events of the last change of the duty, and all later ones.
 func (p *present) latestEvents() []Event {
 	all := p.events(always, []string{p.Alias}, func(host netip.Addr) bool { return isHostOf(p.service, host) })
-	first := len(all) - 1
-	for first > 0 && statesOfHosts[all[first].Entry.Event] == "" {
-		first--
-	}
+	change := p.latestChange()
+	first := sort.Search(len(all), func(i int) bool { return !all[i].Time.Before(change) })
 	// What led to it came shortly before, and after an earlier change was complete.
-	for first > 0 && all[first-1].Entry.Event != journal.Active && all[first].Time.Sub(all[first-1].Time) <= together {
+	for first > 0 && all[first-1].Entry.Event != journal.Active && change.Sub(all[first-1].Time) <= together {
 		first--
+		change = all[first].Time
 	}
-	return all[max(0, first, len(all)-maxEvents):]
+	return all[max(first, len(all)-maxEvents):]
 }
