@@ -95,6 +95,8 @@ func (h History) sum() string {
 		return "perhaps an outage: see below"
 	case len(h.Missing) > 0: // only its own host records what the clients of a subject got
 		return "no outage is known"
+	case len(h.Incidents) > 0 && (len(h.Uptimes) == 0 || h.Incidents[0].Begin.Before(h.Begins)):
+		return "no outage is known"
 	case len(h.Incidents) > 0:
 		return "no outage"
 	}
@@ -149,7 +151,7 @@ func (i *Incident) Text() string {
 	}
 	fmt.Fprintf(&b, "%s, %s\n", i.Title, when)
 	once := newErrorOnce(nil, i.Events, i.Reasons...)
-	if len(i.Causes) > 0 {
+	if len(i.Causes) > 0 && !strings.Contains(i.Title, i.Causes[0]) {
 		causes := once.lines(i.Causes)
 		for n, text := range causes {
 			if !strings.HasSuffix(text, "?") {

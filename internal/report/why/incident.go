@@ -100,15 +100,15 @@ func (o outage) state() availability.State {
 
 // likeness is equal for the outages that can share a line.
 type likeness struct {
-	kind    availability.Kind
+	isLocal bool
 	state   availability.State
 	lasts   bool
 	trigger gist
 }
 
 func (o outage) likeness() likeness {
-	l := likeness{kind: o.Kind, state: o.state(), lasts: o.Lasts, trigger: gistOf(o.Causes[0].Saw)}
-	if o.Kind != availability.Service && l.trigger.problem != "" { // each host has that problem for itself
+	l := likeness{isLocal: o.Kind != availability.Service, state: o.state(), lasts: o.Lasts, trigger: gistOf(o.Causes[0].Saw)}
+	if l.isLocal && l.trigger.problem != "" { // each host has that problem for itself
 		l.trigger = gist{problem: l.trigger.problem}
 	}
 	return l
@@ -288,8 +288,8 @@ func (in *Incident) outageTitle(subjects string, areSeveral bool, unknown time.D
 		return fmt.Sprintf("%s %s %v", subjects, is, state)
 	}
 	title := fmt.Sprintf("%s %s %v for %s", subjects, was, state, bounded(length, in.Unsure))
-	if in.Unsure {
-		title += ", at most " + exactly(length+unknown)
+	if most := exactly(length + unknown); in.Unsure && most != exactly(length) {
+		title += ", at most " + most
 	}
 	if in.Out > 0 && seconds(in.Degraded) >= moment {
 		title += ", and degraded for " + exactly(seconds(in.Degraded))
@@ -305,25 +305,29 @@ func bounded(length time.Duration, mayBeLonger bool) string {
 	return exactly(length)
 }
 
-// describe returns sorted subjects of one kind in words, such as "the listener web on srv1 and srv2".
+// describe returns sorted subjects in words, such as "the listener web and DNS on srv1 and srv2". Services come alone.
 func (t *timeline) describe(subjects []availability.Subject) string {
+	ofKind := func(kind availability.Kind) []string {
+		return namesOf(selected(subjects, func(s availability.Subject) bool { return s.Kind == kind }))
+	}
+	if services := ofKind(availability.Service); services != nil {
+		return brief(services)
+	}
+	var what []string
+	if listeners := ofKind(availability.Listener); len(listeners) > 1 {
+		what = append(what, "the listeners "+brief(listeners))
+	} else if listeners != nil {
+		what = append(what, "the listener "+listeners[0])
+	}
+	if ofKind(availability.Resolver) != nil {
+		what = append(what, "DNS")
+	}
 	var hosts []netip.Addr
 	for _, s := range subjects {
 		hosts = append(hosts, s.Host)
 	}
 	slices.SortFunc(hosts, netip.Addr.Compare)
-	names := namesOf(subjects)
-	if subjects[0].Kind == availability.Service {
-		return brief(names)
-	}
-	where := brief(t.names(slices.Compact(hosts)))
-	switch {
-	case subjects[0].Kind == availability.Resolver:
-		return "DNS on " + where
-	case len(names) > 1:
-		return fmt.Sprintf("the listeners %s on %s", brief(names), where)
-	}
-	return fmt.Sprintf("the listener %s on %s", names[0], where)
+	return list(what) + " on " + brief(t.names(slices.Compact(hosts)))
 }
 
 // namesOf returns each name of sorted subjects once.

@@ -20,35 +20,56 @@ const flapping = 10 * time.Minute
 // asides are the causes that mean something only beside an outage, as all waits do.
 var asides = []Code{sighting.Changed, sighting.CheckChanged, sighting.Free, sighting.Unknown}
 
+// notice is a cause that is no part of an outage, with its repeats.
+type notice struct {
+	seenCause
+	subjects []availability.Subject
+	times    int
+}
+
+// repeat is equal for the causes of one notice. Only an error belongs to one subject.
+type repeat struct {
+	gist
+	of availability.Subject
+}
+
+func repeatOf(c sighting.Cause) repeat {
+	r := repeat{gist: gist{code: c.Code, problem: c.Problem, host: c.Host}}
+	if c.Code == sighting.Moved {
+		r.other = c.Other
+	}
+	if c.Detail != "" && !c.IsOrder() {
+		r.of = c.Subject
+	}
+	return r
+}
+
 // notices returns an incident for each cause that is no part of an outage. Its repeats share it.
 func (t *teller) notices() (all []Incident) {
-	var joined []seenCause
-	var times []int
-	type repeat struct {
-		gist
-		of availability.Subject
-	}
-	before := map[repeat]int{}
+	var found []*notice
+	before := map[repeat]*notice{}
 	for _, c := range t.past.Causes {
 		isAside := c.Saw.IsWait() || slices.Contains(asides, c.Saw.Code)
 		if isAside || c.To.Before(t.past.Since) || !t.isAskedFor(c.Saw) || t.isPartOfOutage(c) {
 			continue
 		}
-		same := repeat{gist{code: c.Saw.Code, problem: c.Saw.Problem, host: c.Saw.Host}, c.Saw.Subject}
-		i, isKnown := before[same]
-		if !isKnown || c.From.Sub(joined[i].To) > flapping {
-			before[same], joined, times = len(joined), append(joined, c), append(times, 1)
-			continue
+		n := before[repeatOf(c.Saw)]
+		switch {
+		case n == nil || c.From.Sub(n.To) > flapping:
+			n = &notice{seenCause: c, times: 1}
+			before[repeatOf(c.Saw)], found = n, append(found, n)
+		case c.From.Sub(n.To) > moment: // otherwise it is the same one, as another host or service has it
+			n.times++
 		}
-		if c.From.After(joined[i].To) { // otherwise several hosts have seen the same
-			times[i]++
+		if c.To.After(n.To) {
+			n.To, n.Saw.Lasts, n.Saw.Remedy = c.To, c.Saw.Lasts, c.Saw.Remedy
 		}
-		if !c.To.Before(joined[i].To) {
-			joined[i].Saw, joined[i].To = c.Saw, c.To
+		if c.Saw.Subject.Name != "" {
+			n.subjects = append(n.subjects, c.Saw.Subject)
 		}
 	}
-	for i, c := range joined {
-		all = append(all, t.notice(c, times[i]))
+	for _, n := range found {
+		all = append(all, t.noticeIncident(n))
 	}
 	return all
 }
@@ -61,7 +82,8 @@ func (t *teller) isAskedFor(c sighting.Cause) bool {
 	return t.alias == "" || c.Subject == availability.OfService(t.alias)
 }
 
-// isPartOfOutage reports whether an outage that a cause concerns names it, or began with it.
+// isPartOfOutage reports whether an outage that a cause concerns names it, or began with it. What happens to a
+// subject in its own outage is a part of that, too, unless it is a problem.
 func (t *teller) isPartOfOutage(c seenCause) bool {
 	isNamed := func(named seenCause) bool {
 		return named.Saw.Host == c.Saw.Host && named.Saw.Problem == c.Saw.Problem && named.Overlaps(c.From, c.To)
@@ -75,7 +97,8 @@ func (t *teller) isPartOfOutage(c seenCause) bool {
 			if o.From.After(c.To.Add(atOnce)) {
 				break
 			}
-			if o.From.Sub(c.From).Abs() < atOnce || slices.ContainsFunc(o.Causes, isNamed) {
+			isOwn := c.Saw.Subject == o.Subject && c.Saw.Problem == "" && c.From.After(o.From)
+			if isOwn || o.From.Sub(c.From).Abs() < atOnce || slices.ContainsFunc(o.Causes, isNamed) {
 				return true
 			}
 		}
@@ -83,24 +106,20 @@ func (t *teller) isPartOfOutage(c seenCause) bool {
 	return false
 }
 
-// notice returns the incident of one cause. That of a fault is its title; the incident of an order is only its moment.
-func (t *teller) notice(c seenCause, times int) Incident {
-	r, when := reasonOf(c), span{c.From, c.To}
+// noticeIncident has the cause as its title. That of an order is only its moment.
+func (t *teller) noticeIncident(n *notice) Incident {
+	c, r, when := n.seenCause, reasonOf(n.seenCause), span{n.From, n.To}
 	if c.Saw.IsOrder() {
 		when.to = when.from
 	} else if c.Saw.Lasts {
 		when.to = forever
 	}
-	var subjects []availability.Subject
-	if c.Saw.Subject.Name != "" {
-		subjects = append(subjects, c.Saw.Subject)
-	}
+	slices.SortFunc(n.subjects, availability.Subject.Compare)
+	subjects := slices.Compact(n.subjects)
 	in := newIncident(when, subjects)
-	in.Times, in.Title = times, r.long(t.name)
+	in.Times, in.Title, in.causes = n.times, r.long(t.name), []seenCause{c}
 	in.involve(c.Saw.Host, c.Saw.Other)
-	if c.Saw.Subject.Kind != availability.Service {
-		in.Subjects = subjects
-	}
+	in.Subjects = selected(subjects, func(s availability.Subject) bool { return s.Kind != availability.Service })
 	if row, isProblem := problem.Lookup(problem.Code(c.Saw.Problem)); isProblem && c.Saw.Detail != "" {
 		in.Title, in.Noticed, in.Unsure = withoutStop(c.Saw.Detail), true, row.MayHarm
 	} else if subjects != nil {
@@ -111,8 +130,8 @@ func (t *teller) notice(c seenCause, times int) Incident {
 	} else {
 		t.advise(&in, r)
 	}
-	if times > 1 {
-		in.Title += fmt.Sprintf(" (%d times)", times)
+	if n.times > 1 {
+		in.Title += fmt.Sprintf(" (%d times)", n.times)
 	}
 	in.Title = terminal.Printable(in.Title)
 	return in

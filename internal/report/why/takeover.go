@@ -49,11 +49,12 @@ func whyTaken(past sighting.Past, first *entry) Reason {
 		}
 	}
 	isFailure := func(c seenCause) bool {
-		return !c.Saw.IsWait() && !slices.Contains([]Code{sighting.Changed, sighting.Free, sighting.Unknown}, c.Saw.Code)
+		noTriggers := []Code{sighting.Changed, sighting.Free, sighting.Unknown, sighting.Unserved, sighting.PartlyServed, sighting.Meanwhile}
+		return !c.Saw.IsWait() && !slices.Contains(noTriggers, c.Saw.Code) && c.From.Before(first.Time.Add(moment))
 	}
 	recent := selected(past.Causes, func(c seenCause) bool {
 		concerns := c.Saw.Subject.Name == "" || c.Saw.Subject == availability.OfService(first.Alias)
-		return concerns && c.Saw.Problem == "" && c.Overlaps(first.Time.Add(-together), first.Time)
+		return concerns && c.Overlaps(first.Time.Add(-together), first.Time)
 	})
 	slices.Reverse(recent)
 	for _, c := range slices.Concat(ofOutage, recent) {
