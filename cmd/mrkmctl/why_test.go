@@ -32,7 +32,11 @@ func TestWhyWithoutDaemon(t *testing.T) {
 		t.Errorf("%d %s%s", status, out, messages)
 	}
 	status, out, messages = runHere("-S", filepath.Join(dir, "none"), "--why", "mysql", "--since", "2026-03-01")
-	if status != 0 || !strings.Contains(out, "Without the journals of all other hosts") || !strings.Contains(out, "unhealthy: connection refused") {
+	if status != 0 || !strings.Contains(out, "Without the journals of all other hosts") || !strings.Contains(out, "failed: connection refused") {
+		t.Errorf("%d %s%s", status, out, messages)
+	}
+	status, out, messages = runHere("-S", filepath.Join(dir, "none"), "--why", "mysql", "--at", "2026-03-01T03:12:05Z")
+	if status != 0 || !strings.Contains(out, "unhealthy: connection refused") {
 		t.Errorf("%d %s%s", status, out, messages)
 	}
 	os.Remove(path)

@@ -309,7 +309,7 @@ func (b tab) namesStayText(t *testing.T) {
 		Problems: []problem.Problem{problem.UnsafeFile.With(problem.Detail{Detail: reason})}, Version: reason,
 		Listeners: []doctor.Listener{{Name: reason, To: reason, Error: reason}},
 	}})
-	s.journals = []why.Node{{Address: self, Name: reason, Report: why.Report{Journal: []journal.Entry{{Time: time.Now(), Event: journal.Attention, Alias: "www", Why: reason}}}}}
+	s.journals = []why.Node{{Address: self, Name: reason, Report: why.Report{Journal: []journal.Entry{{Time: time.Now(), Event: journal.Unhealthy, Alias: "www", Error: reason}}}}}
 	b.open(t, s, "")
 	for _, fragment := range []string{"/hosts", "/outages", "www", "%", "/constructor", ""} {
 		b.Shows(t, "Live")

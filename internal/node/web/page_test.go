@@ -53,7 +53,7 @@ func (fakeNode) Why(context.Context, string) (why.Answer, error) {
 	return why.Answer{Summary: []string{reason}}, nil
 }
 func (fakeNode) Chronicle(context.Context) why.Chronicle {
-	entries := []journal.Entry{{Time: time.Now(), Event: journal.Attention, Alias: "db", Why: reason}}
+	entries := []journal.Entry{{Time: time.Now(), Event: journal.Unhealthy, Alias: "db", Error: reason}}
 	nodes := []why.Node{{Address: self, Report: why.Report{Journal: entries}}}
 	return why.Chart(why.Inquiry{Past: why.Witnessed(nodes, time.Time{}, time.Now()), Nodes: nodes})
 }

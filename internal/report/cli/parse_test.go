@@ -65,6 +65,9 @@ func TestMistakes(t *testing.T) {
 		"--drain --reason kernel news": "unexpected argument news",
 		"why web -D web":               "only one command at a time is possible, found why and --delete",
 		"move web --watch":             "--watch: cannot be used with move, only with status",
+		"why --story":                  "--story: needs --since",
+		"why --at noon":                "--at: expected a time",
+		"why --at 03:00 --short":       "--short: cannot be combined",
 		"why --short":                  "--short: needs --since",
 		"doctor --fail-on quiet":       "--fail-on: expected info, warning or critical",
 	} {

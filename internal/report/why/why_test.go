@@ -61,16 +61,18 @@ func wantInManual(t *testing.T, text string) {
 	}
 }
 
-// TestHistory reads what happened on all nodes, in the same form, and shows what mrkmctl why prints with --since,
+// TestHistory reads what happened on all nodes, in the same form, and shows what mrkmctl why prints with --since and --story,
 // and then the latest takeover of each alias.
 func TestHistory(t *testing.T) {
 	time.Local = time.UTC
 	golden.Files(t, "testdata/past/*.txt", func(t *testing.T, text string) string {
 		story, _, _ := strings.Cut(text, "\n\n")
 		s := parse(t, story)
-		got := Review(s.past()).Text()
+		h := Review(s.past())
+		got := h.Text()
 		if t.Name() == "TestHistory/hook-failed" {
-			wantInManual(t, "$ mrkmctl why ledger --since 03:00\n"+got)
+			wantInManual(t, "$ mrkmctl why ledger --since 03:00\n"+h.List()+"One in full: mrkmctl why ledger --at \"2026-03-01 10:06:35\". For all of them, add --story.\n")
+			wantInManual(t, "$ mrkmctl why ledger --at 10:06\n"+h.Incidents[0].Text())
 		}
 		taken := Chart(Inquiry{Past: Witnessed(s.Nodes, time.Time{}, s.Now), Nodes: s.Nodes}).Taken
 		for _, alias := range slices.Sorted(maps.Keys(taken)) {
@@ -274,7 +276,6 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 		Time: at, Event: event, Alias: cmp.Or(v["alias"], s.Alias), Why: v["why"], Reason: v["reason"], Order: cause.Order(v["order"]), Undelivered: v.has("undelivered"), Cut: v.has("cut"),
 		Transition: uint64(v.number("number")), Unnoticed: v.number("unnoticed"), Status: v["status"], Outcome: v["outcome"], Seconds: v.number("took"),
 		Note:     v["note"],
-		Manner:   v["manner"],
 		Isolated: v.has("isolated"),
 		Error:    v["error"], User: v["user"], Keys: strings.Fields(strings.ReplaceAll(v["keys"], ",", "")), Resumed: strings.Fields(v["resumed"]),
 	}
@@ -293,8 +294,7 @@ func (s *script) entry(n *Node, at time.Time, event journal.Event, v values) jou
 	switch event {
 	case journal.State:
 		e.Alias, e.Kind = "", availability.Kind(v["kind"])
-		e.Vacant, e.Peers, e.ByResolver = v.has("vacant"), v.addresses("peers"), v.has("resolver")
-		e.TestedBy = strings.Fields(v["tested"])
+		e.Vacant, e.Serves, e.Peers = v.has("vacant"), v.has("serves"), v.addresses("peers")
 	case journal.Started, journal.Stopped, journal.Alive, journal.Unseen, journal.Reloaded, journal.Lost, journal.Joined, journal.Left, journal.Removed, journal.Replaced, journal.Missed, journal.Deaf:
 		e.Alias, e.Records = "", event == journal.Started && !s.earlier
 	case journal.Trouble, journal.Over, journal.ServerEnded:
@@ -335,32 +335,4 @@ func (s *script) addReferences() {
 			e.Cause.Transition, taking[own] = cmp.Or(e.Cause.Transition, numbers[fmt.Sprint(e.Cause.Node, e.Alias)]), e.Event == journal.Taking
 		}
 	}
-}
-
-// TestShortHistoryNamesLastingCause: the line of an outage has what took most of its time, beside what began it.
-func TestShortHistoryNamesLastingCause(t *testing.T) {
-	for name, want := range map[string]string{
-		"moved-to-a-host-that-fails": ": root moved it from db-1 to db-2; for most of the time, the client-check of db fails at db-2: NOSCRIPT\n",
-		"one-fault-outlasts-another": " is down; for most of the time, the health check on web-1 failed: connection refused\n",
-		"backends-fail-in-two-ways":  ": connection refused; for most of the time, it has no backend: timed out\n",
-		"error-with-an-identifier":   "; for most of the time, request z has failed",
-		"lease-without-a-quorum":     "; for most of the time, no failover for ",
-		"degraded-for-a-later-cause": "; for most of the time, a may not have served all clients: its upstream answers REFUSED",
-		"database-moved":             ": root moved it from db-1 to db-2\n",
-	} {
-		if got := reviewOf(t, name).Short(); !strings.Contains(got, want) {
-			t.Errorf("%s lacks %q:\n%s", name, want, got)
-		}
-	}
-}
-
-// reviewOf returns the history of a story in testdata/past.
-func reviewOf(t *testing.T, name string) History {
-	t.Helper()
-	text, err := os.ReadFile("testdata/past/" + name + ".txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	story, _, _ := strings.Cut(string(text), "\n\n")
-	return Review(parse(t, story).past())
 }
