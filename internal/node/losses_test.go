@@ -94,7 +94,7 @@ func TestHostsFileEmptied(t *testing.T) {
 	awaitText(t, historyOf(t, n, "safe", begin), "no incident is recorded")
 	write(names)
 	awaitText(t, askAndExplain, "NOERROR", "!Restore the names")
-	awaitText(t, historyOf(t, n, "m1", begin), "perhaps an outage", "it has lost 2 of 2 names")
+	awaitText(t, historyOf(t, n, "all", begin), "was degraded for", "it has lost 2 of 2 names")
 }
 
 // TestOneNameDeleted: deleting one name raises no warning, but status and why explain the errors of its clients.

@@ -93,6 +93,8 @@ func (c *causes) read(e Entry) {
 		c.readCommand(e)
 	case Reloaded:
 		c.readReload(e)
+	case Unpublished:
+		c.add(c.of(e, sighting.Meanwhile, e.Why), e, 0)
 	}
 	if e.Time.After(c.alive) {
 		c.alive = e.Time

@@ -151,7 +151,10 @@ func isHostOf(s roster.Service, host netip.Addr) bool {
 // events returns what happened in a time to some aliases, and to the hosts that have a part in it.
 func (t *timeline) events(when span, aliases []string, hasPart func(netip.Addr) bool) []Event {
 	all := selected(during(t.entries[""], when), func(e *entry) bool {
-		return e.Target.IsValid() || hasPart(e.host) && (!e.Peer.IsValid() || hasPart(e.Peer))
+		if e.Peer.IsValid() { // any host can miss another one; for an alias, only its own hosts matter
+			return hasPart(e.Peer) && (len(aliases) == 0 || hasPart(e.host))
+		}
+		return e.Target.IsValid() || hasPart(e.host)
 	})
 	for _, alias := range aliases {
 		all = append(all, during(t.entries[alias], when)...)

@@ -120,7 +120,7 @@ func (t *timeline) dutyIn(e *entry) (netip.Addr, State) {
 
 // host returns the lane of a host: what it did for a service, and over that the causes of an incident.
 func (t *teller) host(alias string, host netip.Addr, causes []seenCause) (l Lane) {
-	entries := slices.Concat(t.entries[alias], selected(t.entries[""], func(e *entry) bool { return e.host == host }))
+	entries := append(selected(t.entries[""], func(e *entry) bool { return e.host == host }), t.entries[alias]...)
 	sortEntries(entries)
 	for _, e := range entries {
 		switch of, state := t.dutyIn(e); {

@@ -38,6 +38,9 @@ func repeatOf(c sighting.Cause) repeat {
 	if c.Code == sighting.Moved {
 		r.other = c.Other
 	}
+	if c.Code == sighting.Meanwhile && c.Problem == "" { // only its words say what it is
+		r.detail = c.Detail
+	}
 	if c.Detail != "" && !c.IsOrder() {
 		r.of = c.Subject
 	}
@@ -120,8 +123,8 @@ func (t *teller) noticeIncident(n *notice) Incident {
 	in.Times, in.Title, in.causes = n.times, r.long(t.name), []seenCause{c}
 	in.involve(c.Saw.Host, c.Saw.Other)
 	in.Subjects = selected(subjects, func(s availability.Subject) bool { return s.Kind != availability.Service })
-	if row, isProblem := problem.Lookup(problem.Code(c.Saw.Problem)); isProblem && c.Saw.Detail != "" {
-		in.Title, in.Noticed, in.Unsure = withoutStop(c.Saw.Detail), true, row.MayHarm
+	if row, isProblem := problem.Lookup(problem.Code(c.Saw.Problem)); (isProblem || c.Saw.Code == sighting.Meanwhile) && c.Saw.Detail != "" {
+		in.Title, in.Noticed, in.Unsure = withoutStop(c.Saw.Detail), isProblem, row.MayHarm
 	} else if subjects != nil {
 		in.Title = t.describe(subjects) + ": " + in.Title
 	}

@@ -86,7 +86,7 @@ func (p *present) sayServed(active []roster.Candidate) {
 // sayVacancy explains that no host is known to be active.
 func (p *present) sayVacancy(outages []sighting.Outage) {
 	silent := labels(p.service.Select(p.isSilent))
-	change := last(p.entries[p.Alias], func(e *entry) bool { return e.is(journal.Active, journal.Inactive) })
+	change := p.latestChange()
 	switch {
 	case p.state() == availability.Degraded:
 		p.say("No host has finished taking over %s.", p.Alias)
@@ -284,7 +284,7 @@ func (p *present) sayLastOutage(outages []sighting.Outage, told Reason) {
 		var reasons []string
 		for _, c := range o.Causes {
 			r := reasonOf(c)
-			if isTold := r.Code == told.Code && r.Node == told.Node; !isTold && r.Code != sighting.Unknown && len(reasons) < 2 {
+			if isTold := r.Code == told.Code && r.Node == told.Node; !isTold && r.Code != sighting.Unknown && r.Code != sighting.Free && len(reasons) < 2 {
 				reasons = append(reasons, withoutStop(r.short(p.name)))
 			}
 		}

@@ -107,22 +107,25 @@ func (p *present) latestOn(host netip.Addr, is func(*entry) bool) *entry {
 	return last(p.entries[p.Alias], func(e *entry) bool { return e.host == host && is(e) })
 }
 
-// latestChange returns when the latest takeover began, or when its host released the service; zero: no journal has one.
-func (p *present) latestChange() time.Time {
+// latestChange returns the first entry of the latest takeover, or that with which its host released the service; nil: there is none.
+func (p *present) latestChange() *entry {
 	active := last(p.entries[p.Alias], (*entry).isTakeover)
 	if active == nil {
-		return time.Time{}
+		return nil
 	}
 	if t := p.takeoverOf(p.Alias, active.host); t.active == active {
-		return t.first().Time
+		return t.first()
 	}
-	return cmp.Or(p.latestOn(active.host, func(e *entry) bool { return e.is(journal.Inactive) }), active).Time
+	return cmp.Or(p.latestOn(active.host, func(e *entry) bool { return e.is(journal.Inactive) }), active)
 }
 
 // latestEvents returns the events of the last change of the duty, and all later ones.
 func (p *present) latestEvents() []Event {
 	all := p.events(always, []string{p.Alias}, func(host netip.Addr) bool { return isHostOf(p.service, host) })
-	change := p.latestChange()
+	var change time.Time
+	if e := p.latestChange(); e != nil {
+		change = e.Time
+	}
 	first := sort.Search(len(all), func(i int) bool { return !all[i].Time.Before(change) })
 	// What led to it came shortly before, and after an earlier change was complete.
 	for first > 0 && all[first-1].Entry.Event != journal.Active && change.Sub(all[first-1].Time) <= together {
