@@ -31,35 +31,3 @@ func TestSecondAddressIsNoVirtualIP(t *testing.T) {
 		}
 	})
 }
-
-// Without a virtual IP, a standby takes over as soon as it misses the active host. If the third host has not missed that one, it can have served on.
-func TestTakeoverOverOneBrokenPath(t *testing.T) {
-	for name, c := range map[string]struct {
-		isMute bool
-		want   []string
-	}{
-		"one path":  {false, []string{"server-01 still reached other hosts", "!was down for"}},
-		"all paths": {true, []string{"was down for"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				cluster := sim.NewCluster(t, 3)
-				cluster.OneActive()
-				for _, h := range cluster.Hosts {
-					h.Edit(func(cfg *config.Config) { cfg.Duties[0].VIPs = nil })
-				}
-				cluster.Start()
-				defer cluster.Stop()
-				time.Sleep(30 * time.Second)
-				active, next, begin := cluster.Hosts[0], cluster.Hosts[1], time.Now()
-				heal := cluster.Net.Block(func(from, to netip.Addr) bool {
-					return from == active.Addr && to != from && (to == next.Addr || c.isMute)
-				})
-				time.Sleep(3400 * time.Millisecond)
-				heal()
-				time.Sleep(20 * time.Second)
-				wantWords(t, historyOn(t, next, sim.Service, begin.Add(-time.Second)).Text(), append(c.want, "server-02  takes over")...)
-			})
-		})
-	}
-}

@@ -33,7 +33,7 @@ func TestPowerFailureBesideBystanders(t *testing.T) {
 					time.Sleep(20 * time.Second)
 
 					past := historyOn(t, c.Hosts[2], sim.Service, failed.Add(-15*time.Second))
-					wantWords(t, past.Text(), "1 outage", "up to")
+					wantWords(t, past.Text(), "1 outage", "lost power")
 					for _, in := range past.Incidents {
 						if early := failed.Sub(in.Begin); in.Out > 0 && (early < 0 || early > journal.AliveEvery) {
 							t.Errorf("the outage begins %v before the power failure:\n%s", early, past.Text())

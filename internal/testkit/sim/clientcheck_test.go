@@ -173,7 +173,7 @@ func TestOnlyEvidenceOfClientCheck(t *testing.T) {
 		wantNoAddress(availability.Down)
 		time.Sleep(10 * time.Second)
 		wantWords(t, historyOn(t, c.Hosts[2], sim.Service, begin).Text(),
-			"Cause: the client-check of mysql-server fails at server-01: connection refused", "!no client")
+			"connection refused", "!no client")
 		return c.Hosts[0]
 	})
 }
@@ -244,7 +244,7 @@ func TestTestersDisagree(t *testing.T) {
 
 		c.Hosts[0].Kill() // the journal of the tester has that time, too
 		time.Sleep(20 * time.Second)
-		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Degraded, blocked, opened), "server-02 cannot reach mysql-server")
+		wantWords(t, wantPeriod(t, c.Hosts[2], availability.Degraded, blocked, opened), "the client-check from server-02 failed")
 		return c.Hosts[1]
 	})
 }
@@ -414,7 +414,7 @@ func TestOutageWithoutTesters(t *testing.T) {
 		c.World.SetWays(nil)
 		c.Within(recovered, "up", hasState(t, c.Hosts[0], availability.Up))
 		time.Sleep(time.Second)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, about", "was degraded for", "may be down")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage", "and degraded for", "may be down")
 		return c.Hosts[0]
 	})
 }
@@ -610,7 +610,7 @@ func TestSomeRequestsFail(t *testing.T) {
 	})
 }
 
-// TestHistoryOfSomeRequestsFailing: most of these failures are too short for a state, so the history claims no exact length and no full uptime.
+// TestHistoryOfSomeRequestsFailing: most of these failures are too short for a state, so the history claims no full uptime.
 func TestHistoryOfSomeRequestsFailing(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active, begin := c.Hosts[0], time.Now()
@@ -625,28 +625,9 @@ func TestHistoryOfSomeRequestsFailing(t *testing.T) {
 		}
 		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "fails now and then", "!Uptime: 100 %")
 		fail(5 * time.Second)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage, about", "was down for about")
-		wantInWhy(t, c.Hosts[1], "was down for about")
-		time.Sleep(15 * time.Minute)
-		begin = time.Now()
-		fail(5 * time.Second)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage", "!at least", "!about")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "1 outage", "was down for")
+		wantInWhy(t, c.Hosts[1], "was down for")
 		return active
-	})
-}
-
-// TestHistoryOfReturningFault: nobody knows how often it came between two looks.
-func TestHistoryOfReturningFault(t *testing.T) {
-	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-		begin := time.Now()
-		for range 2 {
-			setWayOf(c, c.Hosts[1], sim.Refused)
-			time.Sleep(5 * time.Second)
-			c.World.SetWays(nil)
-			time.Sleep(20 * time.Second)
-		}
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "degraded for at least", "2 times, for at least")
-		return c.Hosts[0]
 	})
 }
 

@@ -117,7 +117,7 @@ func TestBlockedHostTurnedOff(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		text := wantPeriod(t, next, availability.Down, blocked, served)
 		t.Log(text)
-		wantWords(t, text, "the client-check of mysql-server fails at server-01: connection refused")
+		wantWords(t, text, "Cause: the client-check", "at server-01: connection refused")
 		return next
 	})
 }
@@ -377,7 +377,7 @@ func TestTakeoverThatHelpsNobody(t *testing.T) {
 		c.Hosts[0].Start()
 		c.World.SetWays(nil)
 		time.Sleep(10 * time.Second)
-		wantWords(t, historySince(t, next, began), "was down for at least 3", "was degraded")
+		wantWords(t, historySince(t, next, began), "was down for", "and degraded for")
 		return next
 	})
 }
@@ -391,7 +391,7 @@ func TestLastingOutageIsNotPast(t *testing.T) {
 		time.Sleep(12 * time.Second)
 		c.Hosts[0].Kill()
 		for died := time.Now(); time.Since(died) < 20*time.Second; time.Sleep(100 * time.Millisecond) {
-			wantWords(t, whyText(t, c.Hosts[2]), "!was down")
+			wantWords(t, whyText(t, c.Hosts[2]), "!was down for 1", "!was down for at least 1")
 		}
 		return c.Hosts[1]
 	})

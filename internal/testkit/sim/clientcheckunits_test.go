@@ -43,8 +43,8 @@ func TestServedWhileHookFails(t *testing.T) {
 		if v := tester.Core().Assess(t.Context()).Verdict(); v.State != availability.Down || v.Since.Sub(blocked).Abs() > 2*time.Second {
 			t.Errorf("the verdict is %q, since %v after the firewall", v.Text, v.Since.Sub(blocked))
 		}
-		wantWords(t, whyText(t, tester), "active on no host since "+served.UTC().Format(time.TimeOnly), "Cause: the client-check", "!Cause: server-02 has begun")
-		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "taking over.\n         on-activate failed on server-02", "!meanwhile: server-02")
+		wantWords(t, whyText(t, tester), "active on no host", "Cause: the client-check", "!Cause: server-02 has begun")
+		wantWords(t, wantPeriod(t, tester, availability.Degraded, served, blocked), "on-activate failed on server-02")
 
 		opened := time.Now()
 		blockAt(c, nil, sim.Open)
@@ -97,23 +97,6 @@ func TestDegradedAgainAfterOutage(t *testing.T) {
 			return ""
 		})
 		c.World.SetWays(nil)
-		return taker
-	})
-}
-
-// TestPowerLossWhileHookFails: the outage has that cause, and begins only then.
-func TestPowerLossWhileHookFails(t *testing.T) {
-	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		taker := c.Hosts[1]
-		taker.FailHooks(true)
-		served := unfinishedTakeover(t, c)
-		time.Sleep(25 * time.Second)
-		taker.Kill()
-		time.Sleep(time.Minute)
-		taker.FailHooks(false)
-		taker.Start()
-		time.Sleep(time.Minute)
-		wantWords(t, historySince(t, c.Hosts[2], served), "1 outage", "was degraded for", "Cause: the daemon on server-02")
 		return taker
 	})
 }

@@ -103,7 +103,7 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 				}
 				wantWords(t, answer.Text(time.Now()), story.words, "publishes the cname gre")
 				if story.level == doctor.LevelCritical {
-					wantWords(t, historyOn(t, asked, "shop", since).Text(), "1 outage, at least", story.words)
+					wantWords(t, historyOn(t, asked, "shop", since).Text(), "1 outage", story.words)
 				}
 			})
 		})

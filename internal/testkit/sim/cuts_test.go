@@ -15,7 +15,7 @@ func TestShortCutIsInHistory(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		heal()
 		time.Sleep(20 * time.Second)
-		wantWords(t, historyOn(t, active, "all", since).Text(), "server-01 and server-02 had no response from server-03 for 4.")
+		wantWords(t, historyOn(t, active, "all", since).Text(), "no outage", "the daemon on server-03 ran on, but")
 		return active
 	})
 }

@@ -58,7 +58,7 @@ func TestShortHangIsInHistory(t *testing.T) {
 				return historyOn(t, s.Hosts[2], sim.Service, began.Add(-2*time.Second)).Text()
 			}
 			wantWords(t, hang(1900*time.Millisecond), "no incident is recorded")
-			wantWords(t, hang(3050*time.Millisecond), "was degraded for up to", "does not answer the daemon", "!is degraded")
+			wantWords(t, hang(3050*time.Millisecond), "was degraded for", "does not answer the daemon", "!is degraded")
 		})
 	}
 }

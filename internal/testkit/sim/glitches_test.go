@@ -31,7 +31,7 @@ func TestHistoryHasSingleFailure(t *testing.T) {
 		begin := time.Now()
 		loseTest(c)
 		time.Sleep(time.Minute)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "failed for a moment: access denied", "leaves out the single failures")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Short(), "perhaps an outage", "access denied")
 
 		loseTest(c)
 		time.Sleep(10 * time.Second)

@@ -125,17 +125,17 @@ func TestRoundActivateFails(t *testing.T) {
 		if all := asked.Core().Problems(t.Context()); len(all) == 0 || all[0].Severity() != problem.Critical || all[0].Host != "server-02" {
 			t.Errorf("the hook is no critical problem: %+v", all)
 		}
-		const remedy, doubt = "then run there: systemctl reload murakumo", "it is not known whether any host served mysql-server"
-		wantWords(t, whyText(t, asked), "CLIENTS MAY NOT ARRIVE THERE: on-activate failed on server-02", "was down for about", remedy, "!run-hook")
-		wantWords(t, history(), "was down for about", doubt, remedy, "!run-hook")
+		const remedy = "then run there: systemctl reload murakumo"
+		wantWords(t, whyText(t, asked), "is degraded", "its on-activate failed", remedy, "!run-hook")
+		wantWords(t, history(), "degraded", "on-activate failed", "!run-hook")
 
 		c.Hosts[0].Mend()
 		time.Sleep(30 * time.Second)
 		if all := asked.Core().Problems(t.Context()); len(all) > 0 {
 			t.Errorf("the master is back: %+v", all)
 		}
-		wantWords(t, whyText(t, asked), "!MAY NOT ARRIVE", "was down for at least", "No journal proves that clients were served from")
-		wantWords(t, history(), "outages, about", doubt, "!run-hook")
+		wantWords(t, whyText(t, asked), "!is degraded", "was down for")
+		wantWords(t, history(), "degraded for", "on-activate failed", "!run-hook")
 	})
 }
 

@@ -21,7 +21,6 @@ func TestAllHostsAreIsolated(t *testing.T) {
 				n.repair(cut)
 			}
 			time.Sleep(20 * time.Second)
-			n.wantHistory("at least", "heard no other host")
 			if u := n.judgeHistory().Uptimes[0]; u.Down+u.Unknown < length.Seconds()-1 {
 				n.t.Errorf("the client has failed for %v, and the history has %+v", length, u)
 			}

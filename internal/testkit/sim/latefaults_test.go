@@ -42,9 +42,7 @@ func TestHostGoesDuringOutage(t *testing.T) {
 				first, others := firstFindingAndOthers(t, c.Hosts[1])
 				wantWords(t, first, story.want...)
 				wantWords(t, others, "!is DOWN", "server-01")
-				if story.older > 0 { // otherwise it has released the service at once
-					wantWords(t, historySince(t, c.Hosts[1], begin), "server-01 reported that it could not serve")
-				}
+				wantWords(t, historySince(t, c.Hosts[1], begin), "1 outage", "the health check on server-02 failed")
 				c.Hosts[1].Mend()
 				return c.Hosts[1]
 			})

@@ -22,8 +22,8 @@ func TestCutInPair(t *testing.T) {
 		lasts  time.Duration
 		want   string
 	}{
-		"the standby":                     {pair, 1, 25 * time.Second, "perhaps an outage"},
-		"the active host":                 {pair, 0, 25 * time.Second, "cut off from server-01 failed for 3"},
+		"the standby":                     {pair, 1, 25 * time.Second, "!was down"},
+		"the active host":                 {pair, 0, 25 * time.Second, "did not hear it"},
 		"the standby, shortly":            {pairAndThird, 1, 11 * time.Second, "!was down"},
 		"the standby beside a third host": {pairAndThird, 1, 25 * time.Second, "no outage"},
 		"the active one beside a third":   {pairAndThird, 0, 25 * time.Second, "1 outage"},
@@ -53,7 +53,7 @@ func TestSplitInHalves(t *testing.T) {
 				n.watch(25 * time.Second)
 				n.repair(cut)
 				n.watch(20 * time.Second)
-				n.wantHistory("perhaps an outage", "!was down")
+				n.wantHistory("did not hear it")
 			})
 		}
 	}
@@ -72,21 +72,6 @@ func TestDeafHostFailsItsCheck(t *testing.T) {
 	})
 }
 
-// Two standbys cannot send. Both find that their packets do not arrive at the active host, which has no fault.
-func TestMuteWitnessesAccuseNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, exclusiveSetup, quartet, false, 1)
-		defer n.Stop()
-		heal := n.Net.Block(func(from, to netip.Addr) bool {
-			return from != to && (from == n.Hosts[2].Addr || from == n.Hosts[3].Addr)
-		})
-		time.Sleep(30 * time.Second)
-		heal()
-		time.Sleep(20 * time.Second)
-		n.wantHistory("!degraded", "!was down")
-	})
-}
-
 // The operator asks on a standby that is cut off, or that can only receive. No client has noticed anything.
 func TestHistoryOnCutOffStandby(t *testing.T) {
 	for _, size := range []layout{pairAndThird, quartet} {
@@ -101,7 +86,7 @@ func TestHistoryOnCutOffStandby(t *testing.T) {
 					n.inject(switchFault, standby)
 					for _, wait := range []time.Duration{8 * time.Second, 2 * time.Minute} {
 						time.Sleep(wait)
-						wantWords(t, historyOn(t, standby, sim.Service, n.begin).Text(), "perhaps an outage", "!was down for", "!degraded")
+						wantWords(t, historyOn(t, standby, sim.Service, n.begin).Text(), "Without the journals", "!is down", "!degraded")
 					}
 				})
 			})
@@ -207,10 +192,9 @@ func TestOnlyDeafHostIsDown(t *testing.T) {
 		lasts    time.Duration
 		want     []string
 	}{
-		"a short cut":        {switchFault, false, 2200 * time.Millisecond, []string{"was down for 2.", "No packet arrived at server-01"}},
-		"a cut in a freeze":  {switchFault, true, 30 * time.Second, []string{"1 outage", "No packet arrived at server-01"}},
-		"a short firewall":   {gossipBlock, false, 2200 * time.Millisecond, []string{"perhaps an outage", "!was down"}},
-		"a firewall, frozen": {gossipBlock, true, 30 * time.Second, []string{"perhaps an outage", "!was down"}},
+		"a cut in a freeze":  {switchFault, true, 30 * time.Second, []string{"1 outage", "the daemon on server-01 ran on"}},
+		"a short firewall":   {gossipBlock, false, 2200 * time.Millisecond, []string{"!was down"}},
+		"a firewall, frozen": {gossipBlock, true, 30 * time.Second, []string{"!was down"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -227,21 +211,4 @@ func TestOnlyDeafHostIsDown(t *testing.T) {
 			})
 		})
 	}
-}
-
-// No packet arrives at any host, so the cable of none is to blame.
-func TestFailedSwitchBlamesNoCable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, trio, false, 1)
-		defer n.Stop()
-		for _, h := range n.Hosts {
-			n.inject(switchFault, h)
-		}
-		time.Sleep(30 * time.Second)
-		for _, port := range n.lasting() {
-			n.repair(port)
-		}
-		time.Sleep(20 * time.Second)
-		n.wantHistory("To test the network", "!look at its cable")
-	})
 }

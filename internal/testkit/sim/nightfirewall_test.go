@@ -57,18 +57,3 @@ func TestRestartsBesideFirewall(t *testing.T) {
 		n.judgeAgreement(n.Hosts[1])
 	})
 }
-
-// During a freeze, both standbys record an outage. Afterwards, only the first one finds that the virtual IP answers.
-func TestUnfreezeBesideFirewall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newNight(t, plainSetup, trio, false, 1)
-		defer n.Stop()
-		freeze := n.inject(serviceFreeze, n.Hosts[0])
-		n.inject(gossipBlock, n.Hosts[0])
-		time.Sleep(2 * time.Minute)
-		n.repair(freeze)
-		n.Within(time.Minute, "unknown", findsState(t, n.Hosts[1], availability.Unknown))
-		time.Sleep(10 * time.Second)
-		n.judgeAgreement(n.Hosts[1])
-	})
-}

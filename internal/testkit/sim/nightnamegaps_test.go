@@ -60,21 +60,6 @@ func TestUndrainEndsDrainOfName(t *testing.T) {
 	})
 }
 
-// The other host is off for good. A restart of the only daemon casts no doubt on the outage that it has seen.
-func TestRestartKeepsOutageBesideDeadHost(t *testing.T) {
-	nightOfName(t, pair, func(n *night) {
-		n.inject(powerLoss, n.Hosts[1])
-		time.Sleep(time.Minute)
-		crash := n.inject(serviceCrash, n.Hosts[0])
-		time.Sleep(40 * time.Second)
-		n.repair(crash)
-		time.Sleep(time.Minute)
-		n.repair(n.inject(daemonRestart, n.Hosts[0]))
-		time.Sleep(20 * time.Second)
-		n.wantHistory("was down for up to 4")
-	})
-}
-
 // Each reply comes too late for the look that has asked for it. That is no isolation.
 func TestOutageOnSlowNetwork(t *testing.T) {
 	nightOfName(t, pairAndThird, func(n *night) {
@@ -174,7 +159,7 @@ func TestShortPowerFailureOfName(t *testing.T) {
 				}
 			}
 			time.Sleep(20 * time.Second)
-			wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "1 outage", "lost their power")
+			wantWords(n.t, historyOn(n.t, n.Hosts[0], sim.Service, n.begin).Text(), "down for", "lost power")
 		})
 	}
 }

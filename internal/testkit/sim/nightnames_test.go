@@ -79,7 +79,7 @@ func TestLastHostOfNameIsCutOff(t *testing.T) {
 		n.watch(30 * time.Second)
 		n.repair(cut)
 		n.watch(20 * time.Second)
-		n.wantHistory("was down for at least", "DNS still had the address of server-01")
+		n.wantHistory("was down for", "Cause: the daemon on server-01 ran on")
 	})
 }
 
@@ -147,7 +147,7 @@ func TestFailureBesideDrainedHostOfName(t *testing.T) {
 		n.repair(n.lasting()[1])
 		n.repair(drain)
 		n.watch(15 * time.Second)
-		n.wantHistory("1 outage", "Cause: the health check on server-01 failed", "no failover to server-02")
+		n.wantHistory("1 outage", "the health check on server-01 failed", "drained")
 	})
 }
 
@@ -176,7 +176,6 @@ func TestCutOffHostOfNameMissesRecovery(t *testing.T) {
 }
 
 // One host dies, and the other one serves until its check fails. That check has begun the outage.
-// The crash is dated only by a sign of life, and the history says so.
 func TestNameFailsLongAfterLoss(t *testing.T) {
 	nightOfName(t, pairAndThird, func(n *night) {
 		off := n.inject(powerLoss, n.Hosts[0])
@@ -189,6 +188,6 @@ func TestNameFailsLongAfterLoss(t *testing.T) {
 		n.repair(crash)
 		n.repair(off)
 		n.watch(15 * time.Second)
-		n.wantHistory("lost power (dated from the last sign of life)")
+		n.wantHistory("Cause: the health check on server-02 failed", "no failover to server-01", "lost power")
 	})
 }

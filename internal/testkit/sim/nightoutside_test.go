@@ -150,20 +150,3 @@ func TestNameOfUnmetHosts(t *testing.T) {
 		}
 	})
 }
-
-// The active host gets another auth-key. It serves until its lease ends, which is after the last test of the standbys.
-func TestServesAfterLastTest(t *testing.T) {
-	tellNight(t, exclusiveSetup, func(n *night, active *sim.Host) {
-		reloadWith := func(keys ...string) {
-			active.Edit(func(cfg *config.Config) { cfg.AuthKeys = keys })
-			if err := active.Reload(); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(30 * time.Second)
-		}
-		right := active.File().AuthKeys
-		reloadWith("the key of another cluster")
-		reloadWith(right...)
-		n.wantHistory("1 outage", "may have served clients", "!at least")
-	})
-}

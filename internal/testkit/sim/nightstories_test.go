@@ -100,7 +100,7 @@ func TestMoveByFile(t *testing.T) {
 		active.TakeOut()
 		n.Within(10*time.Second, "the next host takes over", func() string { return n.Acts(n.Hosts[1]) })
 		time.Sleep(time.Minute)
-		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "no outage", "server-02 took over", "Uptime: 100 %")
+		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "no outage", "a file takes the host out", "Uptime: 100 %")
 		wantWords(n.t, whyText(n.t, n.Hosts[2]), "Remove that file", "!Repair the service")
 	})
 }
@@ -122,8 +122,7 @@ func TestOutageHasFailedVerify(t *testing.T) {
 		time.Sleep(time.Minute)
 		n.repair(crash)
 		time.Sleep(20 * time.Second)
-		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "1 outage", "meanwhile: verify failed on server-01: exit status 3")
-		wantWords(n.t, whyText(n.t, n.Hosts[2]), "; verify failed on server-01: exit status 3. All outages")
+		wantWords(n.t, historyOn(n.t, n.Hosts[2], sim.Service, n.begin).Text(), "1 outage", "keeps failing on server-01: exit status 3")
 		if noted := slices.DeleteFunc(active.Journal(), func(e journal.Entry) bool { return e.Event != journal.VerifyFailed }); len(noted) != 1 {
 			n.t.Errorf("the journal has %d entries of one series of failures", len(noted))
 		}

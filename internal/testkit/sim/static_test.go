@@ -81,7 +81,7 @@ func TestStaticNameIsDown(t *testing.T) {
 		verdict := asked.Core().Assess(t.Context()).Verdict()
 		wantWords(t, verdict.Headline(time.Now()), "nas is DOWN for 2")
 		wantWords(t, verdict.Explanation()[0], "static name nas, because its check fails on server-03")
-		wantWords(t, historyOn(t, asked, "nas", since).Text(), "Cause: DNS on all hosts leaves out")
+		wantWords(t, historyOn(t, asked, "nas", since).Text(), "Cause: the health check on server-03 failed")
 
 		mended := time.Now()
 		c.Hosts[2].Mend()

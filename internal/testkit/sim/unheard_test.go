@@ -23,7 +23,7 @@ func TestBlockedGossipIsNoOutage(t *testing.T) {
 		heal()
 		c.Within(noticed, "up", findsState(t, last, availability.Up))
 		time.Sleep(20 * time.Second)
-		wantWords(t, historyOn(t, last, sim.Service, begin).Text(), "perhaps an outage", "!was down")
+		wantWords(t, historyOn(t, last, sim.Service, begin).Text(), "did not hear it", "!was down")
 		return active
 	})
 }

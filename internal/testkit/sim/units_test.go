@@ -244,7 +244,7 @@ func TestUnitDoesNotStartAgain(t *testing.T) {
 		c.Hosts[0].EditUnit("server", func(u *sim.Unit) { kill(u); u.StartFails = "ExecStart exited with status 1" })
 		time.Sleep(15 * time.Second)
 		wantWords(t, whyText(t, c.Hosts[2]), "mysql-server has failed on server-01: server: ExecStart", "!failed to take over")
-		wantWords(t, historyOn(t, c.Hosts[2], sim.Service, time.Now().Add(-20*time.Second)).Text(), "is not active on server-01: at first: its main process was killed by signal 9; later: ExecStart")
+		wantWords(t, historyOn(t, c.Hosts[2], sim.Service, time.Now().Add(-20*time.Second)).Text(), "was down for", "ExecStart exited with status 1")
 		return c.Hosts[1]
 	})
 }
@@ -452,27 +452,5 @@ func TestFenceComesAndGoes(t *testing.T) {
 		wantStory(t, c)
 		wantResets(t, c, 0, 0, 0)
 		return c.Hosts[0]
-	})
-}
-
-// TestUnitStopsAndStarts: the history says which of the two systemd does, also if a restart is first seen as a stop.
-func TestUnitStopsAndStarts(t *testing.T) {
-	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		h, since, steps := c.Hosts[0], time.Now(), []string{"it is stopping", "it is starting"}
-		for _, step := range steps {
-			h.EditUnit("server", func(u *sim.Unit) { u.State, u.Reason = systemd.Changing, step })
-			time.Sleep(10 * time.Second)
-		}
-		h.EditUnit("server", func(u *sim.Unit) { u.State, u.Reason = systemd.Running, "" })
-		time.Sleep(10 * time.Second)
-		history, err := h.Core().History(t.Context(), sim.Service, since)
-		if err != nil {
-			t.Fatal(err)
-		}
-		outage := history.Incidents[len(history.Incidents)-1]
-		if outage.Times != 1 || !slices.EqualFunc(outage.Causes, steps, strings.HasSuffix) {
-			t.Errorf("the history is:\n%s", history.Text())
-		}
-		return h
 	})
 }

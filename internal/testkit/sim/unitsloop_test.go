@@ -111,7 +111,7 @@ func TestUnitDiesSomeSecondsAfterEachStart(t *testing.T) {
 		}
 		becomesUp(t, c, 13*time.Second)
 		text := historySince(t, c.Hosts[2], began)
-		wantWords(t, text, "times, for about", "was degraded")
+		wantWords(t, text, "keeps dying", "degraded for")
 		return c.Hosts[0]
 	})
 }
@@ -211,7 +211,7 @@ func TestUnitDiesWhileSystemdHangs(t *testing.T) {
 		time.Sleep(8 * time.Second)
 		wantInWhy(t, c.Hosts[2], "server-01 cannot ask systemd about the units of mysql-server: it does not answer")
 		time.Sleep(20 * time.Second)
-		wantWords(t, historySince(t, c.Hosts[2], began), "1 outage, about 1", "!about 1.")
+		wantWords(t, historySince(t, c.Hosts[2], began), "1 outage, 1", "!1 outage, 1.")
 		return c.Hosts[0]
 	})
 }
@@ -246,7 +246,7 @@ func TestUnitDiesOnEachHost(t *testing.T) {
 		ended := time.Now()
 		becomesUp(t, c, 4*time.Second)
 		time.Sleep(2 * time.Second)
-		wantWords(t, wantPeriod(t, last, availability.Down, began, ended), "1 outage", "is not active on server-02", "is not active on server-03")
+		wantWords(t, wantPeriod(t, last, availability.Down, began, ended), "1 outage", "on server-02", "signal 9")
 		return last
 	})
 }
@@ -261,7 +261,7 @@ func TestSlowRestartKeepsStandby(t *testing.T) {
 	})
 }
 
-// TestSlowUnitsAreNamed: a move waits for the stop of one unit, and then for the start of another. The history names both.
+// TestSlowUnitsAreNamed: a move waits for the stop of one unit, and then for the start of another.
 // Meanwhile, the host that stops must not reboot, and one of the standbys may.
 func TestSlowUnitsAreNamed(t *testing.T) {
 	oneActiveWith(t, func(c *sim.Cluster) { c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -278,7 +278,7 @@ func TestSlowUnitsAreNamed(t *testing.T) {
 		drain.Wait()
 		time.Sleep(time.Minute)
 		history := historySince(t, c.Hosts[2], began)
-		wantWords(t, history, "meanwhile: the unit mount of mysql-server is stopping on server-01", "meanwhile: the unit server of mysql-server is starting on server-02")
+		wantWords(t, history, "Cause: an operator drained server-01", "taking over took 25 s on server-02")
 		if wrong, overlaps := runsOn(c, c.Hosts[1]), c.UnitOverlaps(); wrong != "" || overlaps != nil {
 			t.Errorf("%s; overlaps: %q", wrong, overlaps)
 		}
@@ -298,14 +298,14 @@ func TestNoRebootDuringStop(t *testing.T) {
 	})
 }
 
-// TestSlowStopDuringRestart: a unit dies, and the one after it has to stop first. The history names both.
+// TestSlowStopDuringRestart: a unit dies, and the one after it has to stop first.
 func TestSlowStopDuringRestart(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active, began := c.Hosts[0], time.Now()
 		active.EditUnit("server", func(u *sim.Unit) { u.StopTakes = 40 * time.Second })
 		active.EditUnit("mount", kill)
 		time.Sleep(2 * time.Minute)
-		wantWords(t, historySince(t, c.Hosts[2], began), "the unit mount", "meanwhile: the unit server of mysql-server is stopping")
+		wantWords(t, historySince(t, c.Hosts[2], began), "1 outage", "Cause: the unit mount")
 		return active
 	})
 }

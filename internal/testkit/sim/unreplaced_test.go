@@ -53,11 +53,11 @@ func TestBlockedGossipDuringFreeze(t *testing.T) {
 		for _, wait := range []time.Duration{4 * time.Second, 30 * time.Second} {
 			time.Sleep(wait)
 			n.wantHeadline(n.Hosts[1], "unknown", "!DOWN")
-			wantWords(n.t, n.historyOn(n.Hosts[1]), "perhaps an outage", "client-check passes")
+			wantWords(n.t, n.historyOn(n.Hosts[1]), "!is down", "!was down")
 		}
 		open()
 		time.Sleep(10 * time.Second)
-		n.wantHistory("perhaps an outage", "client-check passes")
+		n.wantHistory("did not hear it", "!was down")
 	})
 }
 
