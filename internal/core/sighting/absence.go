@@ -66,20 +66,21 @@ func (e Evidence) reconcile(c Sighting[Cause], near []Sighting[Cause]) (_ Sighti
 		if slices.ContainsFunc(near, func(own Sighting[Cause]) bool { return explainsSilence(own, c) }) {
 			return c, false
 		}
-		c.Saw = e.judgeSilence(c)
+		c.Saw, stays = e.judgeSilence(c)
+		return c, stays
 	}
 	return c, true
 }
 
-// lastHeard dates a crash. Its own log has only the last sign of life on its disk.
+// lastHeard dates a crash by the first host that has missed it. Its own log has only the last sign of life on its disk.
 func lastHeard(crash Sighting[Cause], near []Sighting[Cause]) time.Time {
-	at, limit := crash.From, earliest(crash.To, crash.From.Add(lastSignLag))
+	from, to := crash.From.Add(-moment), earliest(crash.To, crash.From.Add(lastSignLag))
 	for _, c := range near {
-		if c.Saw.Code == Silent && c.Saw.Host == crash.Saw.Host && c.From.Before(limit) {
-			at = latest(at, c.From)
+		if c.Saw.Code == Silent && c.Saw.Host == crash.Saw.Host && c.From.After(from) && c.From.Before(to) {
+			return latest(crash.From, c.From)
 		}
 	}
-	return at
+	return crash.From
 }
 
 // explainsSilence reports whether one of the two ends of a silence was away when it began.
@@ -89,16 +90,20 @@ func explainsSilence(own, silence Sighting[Cause]) bool {
 }
 
 // judgeSilence blames a host only if its daemon is not known to have run, and if the witness has heard others meanwhile.
-func (e Evidence) judgeSilence(silence Sighting[Cause]) Cause {
-	c, middle := silence.Saw, silence.From.Add(min(silence.Length()/2, together))
-	_, c.RanOn = e.logOf(c.Host).Watch.At(middle)
-	isAlone := func(s Sighting[Company]) bool { return s.Saw == Alone }
-	if c.RanOn || slices.ContainsFunc(e.logOf(c.Other).Watch.Between(middle, silence.To), isAlone) {
-		c.Code = Unheard
-	} else {
-		c.Other = netip.Addr{}
+// If only the witness was alone, the others have its silence, and its word adds nothing.
+func (e Evidence) judgeSilence(silence Sighting[Cause]) (c Cause, stays bool) {
+	c = silence.Saw
+	noticed := silence.From.Add(min(silence.Length()/2, together))
+	wasAlone := func(host netip.Addr) bool {
+		return slices.ContainsFunc(e.logOf(host).Watch.Between(noticed, silence.To), func(s Sighting[Company]) bool { return s.Saw == Alone })
 	}
-	return c
+	_, c.RanOn = e.logOf(c.Host).Watch.At(noticed)
+	if !c.RanOn && !wasAlone(c.Other) {
+		c.Other = netip.Addr{}
+		return c, true
+	}
+	c.Code = Unheard
+	return c, !c.RanOn || !wasAlone(c.Other) || wasAlone(c.Host)
 }
 
 // logOf returns the log of a host. It is empty if the host has sent none.

@@ -26,7 +26,7 @@ const (
 // failures are the causes that can begin an outage. Of two signs of one fault, the earlier one in this list says more.
 var failures = []Code{
 	HostRemoved, AliasRemoved, Moved, Drained, Stopped, PowerLost, Crashed, Stalled, LinkDown,
-	ServerCrashed, ServerShutDown, NotChosen, CheckFailed, Silent, Unheard, Diverted, Excluded, LeaseLost,
+	ServerCrashed, ServerShutDown, Silent, Unheard, NotChosen, CheckFailed, Diverted, Excluded, LeaseLost,
 	Preempted, LowerRank, Yielded, HookFailed, CloudDeclined, TakeoverFailed, Dying, Withheld, Unserved, PartlyServed,
 }
 
@@ -90,11 +90,8 @@ func (q inquiry) causes() []Sighting[Cause] {
 	if len(all) == 0 {
 		all = append(all, q.lastResort())
 	}
-	var obstacles []Sighting[Cause]
 	isStranded := q.isStranded(all)
-	if isStranded {
-		obstacles = q.obstacles(all)
-	}
+	obstacles := q.obstacles(all, isStranded)
 	if wait, found := q.longestWait(isStranded, slices.Concat(all, obstacles)); found {
 		obstacles = append([]Sighting[Cause]{wait}, obstacles...)
 	}
@@ -169,7 +166,11 @@ func (q inquiry) hitsClients(c Sighting[Cause]) bool {
 	case isOfSubject && !log.Host.IsValid(): // others record only what happens to an active host
 		return true
 	}
-	if at := latest(c.From, o.From); log.served(o.Subject, at.Add(-together), earliest(at.Add(moment), o.To.Add(-moment))) {
+	at, before := latest(c.From, o.From), together
+	if c.Saw.Code == Crashed || c.Saw.Code == PowerLost {
+		before = lastSignLag
+	}
+	if log.served(o.Subject, at.Add(-before), earliest(at.Add(moment), o.To.Add(-moment))) {
 		return true
 	}
 	// The log of the host that served can be missing, and those of earlier releases do not say it.
@@ -226,14 +227,18 @@ func (q inquiry) servesNext(host netip.Addr) bool {
 	return q.logOf(host).served(q.outage.Subject, q.outage.To, q.outage.To.Add(moment))
 }
 
-// obstacles returns for each standby what kept it from serving halfway through the outage. At both ends, things change.
-func (q inquiry) obstacles(failed []Sighting[Cause]) (all []Sighting[Cause]) {
+// obstacles returns what kept the next host from serving, or each standby if the outage is stranded.
+// It looks halfway through the outage: at both ends, things change.
+func (q inquiry) obstacles(failed []Sighting[Cause], isStranded bool) (all []Sighting[Cause]) {
 	o := q.outage
 	middle := o.From.Add(o.To.Sub(o.From) / 2)
 	found := q.selected(func(c Sighting[Cause]) bool {
 		row, _ := problem.Lookup(problem.Code(c.Saw.Problem))
 		stopsNobody := c.Saw.Code == Meanwhile && row.Effect != problem.Stops && row.Effect != problem.Blocks
-		return ofStandbys[c.Saw.Code] != "" && !stopsNobody && c.Overlaps(middle, middle) && q.isCandidate(c.Saw)
+		if ofStandbys[c.Saw.Code] == "" || stopsNobody || !c.Overlaps(middle, middle) || !q.isCandidate(c.Saw) {
+			return false
+		}
+		return isStranded || q.within(c).Length() >= moment && c.To.Before(o.To.Add(moment)) && q.servesNext(c.Saw.Host)
 	})
 	isVague := func(c Sighting[Cause]) bool { return c.Saw.Code == Meanwhile }
 	for _, c := range slices.Concat(slices.DeleteFunc(slices.Clone(found), isVague), found) {

@@ -265,6 +265,8 @@ func (c *causes) readProblem(e Entry) {
 		switch what.Code = harms[e.Status]; {
 		case row.Code == problem.LinkDown.Code:
 			what.Code = sighting.LinkDown
+		case e.Peer.IsValid(): // gossip loses that host only some seconds later
+			what = sighting.Cause{Code: sighting.Silent, Host: e.Peer, Other: c.host}
 		case row.Clients == problem.Harmless: // such as a failed check, which has its own entry
 			what.Code = ""
 		case e.Static:

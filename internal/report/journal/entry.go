@@ -111,7 +111,7 @@ const (
 	Over    Event = "over"
 
 	// State says that the subjects of Kind with Names have got the state Status, or are [Withdrawn]. That was Unnoticed
-	// seconds ago. Cause, Why and Remedy are those of the problem that harms their clients.
+	// seconds ago. Cause, Why and Remedy are those of the problem that harms their clients. Peer is their active host, if it is silent.
 	State Event = "state"
 )
 

@@ -66,6 +66,7 @@ type view struct {
 type change struct {
 	view
 	cause problem.Problem
+	lost  netip.Addr // the active host, if it is silent
 }
 
 // Update takes a look, and returns what the journal needs.
@@ -120,7 +121,7 @@ func (look Look) secondsSince(t time.Time) float64 {
 
 // changeTo returns a standing as a change without a date.
 func changeTo(s availability.Standing, look Look) (c change) {
-	c.state, c.vacant = s.State, s.Vacant
+	c.state, c.vacant, c.lost = s.State, s.Vacant, s.Lost
 	c.servers, c.serves = s.Servers, slices.Contains(s.Servers, look.Host)
 	for _, i := range s.Causes {
 		if p := look.Problems[i]; p.Harm() > c.cause.Clients {
@@ -197,13 +198,14 @@ func entriesOf(changes []change, look Look) (all []Entry) {
 	type likeness struct {
 		condition
 		kind    availability.Kind
+		lost    netip.Addr
 		seconds int // ago
 		cause   problem.Key
 	}
 	places := map[likeness]int{}
 	var causes []map[problem.Key]bool // of each entry
 	for _, c := range changes {
-		like := likeness{condition: c.condition, kind: c.lasting.Kind, seconds: int(look.secondsSince(c.changed))}
+		like := likeness{condition: c.condition, kind: c.lasting.Kind, lost: c.lost, seconds: int(look.secondsSince(c.changed))}
 		if len(changes) <= manyChanges {
 			like.cause = c.cause.Key()
 		}
@@ -227,7 +229,7 @@ func entriesOf(changes []change, look Look) (all []Entry) {
 func (c change) entry(look Look) Entry {
 	e := Entry{
 		Time: look.Time, Event: State, Status: c.state.String(), Kind: c.lasting.Kind, Unnoticed: look.secondsSince(c.changed),
-		Serves: c.serves, Vacant: c.vacant, At: c.at, Static: c.static,
+		Peer: c.lost, Serves: c.serves, Vacant: c.vacant, At: c.at, Static: c.static,
 	}
 	if c.withdrawn {
 		e.Status = Withdrawn
