@@ -18,7 +18,7 @@ type Outage struct {
 	Lasts  bool              `json:"lasts,omitempty"`
 	Lane   Lane              `json:"lane"`
 	Causes []Sighting[Cause] `json:"causes,omitempty"` // the oldest first
-	// Witnesses are the hosts whose logs it was made from.
+	// Witnesses are the hosts that had the subject then, and whose logs it was made from.
 	Witnesses []netip.Addr `json:"witnesses,omitempty"`
 }
 
@@ -50,11 +50,39 @@ func (e Evidence) Outages(subject availability.Subject, since time.Time) (all []
 	for i := range all {
 		o := &all[i]
 		o.Lasts, o.Lane = o.To.Equal(e.Now), lane.Between(o.From, o.To)
-		for _, l := range e.Logs {
-			o.Witnesses = append(o.Witnesses, l.Host)
-		}
 	}
 	all = slices.DeleteFunc(all, func(o Outage) bool { return o.Time(availability.Down) == 0 && o.To.Sub(o.From) < moment })
 	e.explain(all)
 	return all
+}
+
+// between returns the part of an outage between two times.
+func (o Outage) between(from, to time.Time) Outage {
+	o.From, o.To = latest(o.From, from), earliest(o.To, to)
+	o.Lane = o.Lane.Between(o.From, o.To)
+	return o
+}
+
+// prolonged returns an outage that goes on in a state until a time.
+func (o Outage) prolonged(state availability.State, until time.Time) Outage {
+	o.Lane = slices.Clone(o.Lane)
+	o.Lane.Note(state, o.To, until)
+	o.To = until
+	return o
+}
+
+// followedBy returns two outages as one. It keeps its trigger.
+func (o Outage) followedBy(next Outage) Outage {
+	trigger := o.Causes[0]
+	o.To, o.Lasts, o.Lane = next.To, next.Lasts, slices.Clone(o.Lane)
+	for _, s := range next.Lane {
+		o.Lane.Note(s.Saw, s.From, s.To)
+	}
+	if c := next.Causes[0].Saw; c.Code != Unknown {
+		o.Causes = next.Causes
+		if c.Code != trigger.Saw.Code || c.Host != trigger.Saw.Host {
+			o.Causes = append([]Sighting[Cause]{trigger}, next.Causes...)
+		}
+	}
+	return o
 }

@@ -1,6 +1,7 @@
 package sighting
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -24,21 +25,65 @@ type Course struct {
 	Outages []Outage // the oldest first
 }
 
-// Past returns what is known since a time.
+// Past returns what the logs have of the time since another.
 func (e Evidence) Past(since time.Time) Past {
+	var a Archive
+	a.File(e)
+	return a.Past(e, since)
+}
+
+// Past returns what is known since a time. Call [Archive.File] with the same evidence first.
+func (a *Archive) Past(e Evidence, since time.Time) Past {
 	p := Past{Since: since, Now: e.Now, Causes: e.Causes(since)}
-	first := map[availability.Subject]time.Time{}
-	for _, l := range e.Logs {
-		for _, s := range l.Subjects {
-			if at, isKnown := first[s.Subject]; len(s.Views) > 0 && (!isKnown || s.Views[0].From.Before(at)) {
-				first[s.Subject] = s.Views[0].From
-			}
+	for _, f := range a.sorted() {
+		if c := f.course(e, since); len(c.Lane) > 0 {
+			p.Subjects = append(p.Subjects, c)
 		}
 	}
-	for subject, at := range first {
-		at = latest(at, since)
-		p.Subjects = append(p.Subjects, Course{subject, e.Lane(subject, at), e.Outages(subject, at)})
-	}
-	slices.SortFunc(p.Subjects, func(a, b Course) int { return a.Compare(b.Subject) })
 	return p
+}
+
+func (f *File) course(e Evidence, since time.Time) Course {
+	var all []Outage
+	for _, r := range f.between(since, e.Now) {
+		all = append(all, r.Outage)
+	}
+	open := f.Open
+	if n := len(open); e.awaits(f.Cover) && e.Now.After(f.Seen) { // nobody else can tell
+		if n > 0 && open[n-1].Lasts {
+			open = append(slices.Clone(open[:n-1]), open[n-1].prolonged(availability.Unknown, e.Now))
+		} else {
+			unseen := Outage{Subject: f.Subject, From: f.Seen, To: f.Seen, Causes: e.CausesAt(f.Subject, f.Seen, e.Now)}
+			open = append(slices.Clone(open), unseen.prolonged(availability.Unknown, e.Now))
+		}
+	}
+	for _, o := range open {
+		if n := len(all); n > 0 && !o.From.After(all[n-1].To) {
+			all[n-1] = all[n-1].followedBy(o)
+		} else {
+			all = append(all, o)
+		}
+	}
+	c := Course{Subject: f.Subject}
+	known := latest(cmp.Or(f.From, e.Now), f.Cut) // a damaged file can lack the cover
+	calm := func(from, to time.Time) {
+		c.Lane.Note(availability.Unknown, from, earliest(known, to))
+		c.Lane.Note(availability.Up, latest(known, from), to)
+	}
+	at := f.From
+	for _, o := range all {
+		if !at.IsZero() {
+			calm(at, o.From)
+		}
+		for _, s := range o.Lane {
+			c.Lane.Note(s.Saw, s.From, s.To)
+		}
+		at, o.Lasts = o.To, !o.To.Before(e.Now)
+		if o = o.between(since, e.Now); len(o.Lane) > 0 {
+			c.Outages = append(c.Outages, o)
+		}
+	}
+	calm(at, f.Seen)
+	c.Lane = c.Lane.Between(since, e.Now)
+	return c
 }

@@ -71,7 +71,8 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 		return j.chronicle
 	}
 	j.keep(roster.Hosts(c.View(), nil))
-	nodes := c.gather(ctx, roster.Service{}, func(ctx context.Context, n *why.Node) {
+	nodes := c.nodes(roster.Service{})
+	askNodes(ctx, nodes, func(ctx context.Context, n *why.Node) {
 		held := cmp.Or(j.copies[n.Address], &journalCopy{}) // the node may have joined this moment
 		c.updateCopy(ctx, n, held, min(maxPast, maxCopied/len(j.copies)))
 	})
@@ -82,7 +83,7 @@ func (c *Commands) Chronicle(ctx context.Context) why.Chronicle {
 		}
 	}
 	if sources != j.sources || time.Since(j.chronicle.Made) >= chronicleKept {
-		j.sources, j.chronicle = sources, why.Chart(c.inquiry(nodes, time.Time{}))
+		j.sources, j.chronicle = sources, why.Chart(c.inquiry(ctx, nodes, "", time.Time{}))
 		j.took = time.Since(j.chronicle.Made)
 	}
 	return j.chronicle

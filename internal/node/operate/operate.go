@@ -48,6 +48,8 @@ type Options struct {
 	Changed wake.Signal
 	// Missed is set when another host has not sent its facts in time.
 	Missed wake.Signal
+	// Announced is set when a host has something new in its journal.
+	Announced wake.Signal
 	// Look is set when the state of a service, a listener or the resolver of this host may have changed.
 	Look    wake.Signal
 	Version func() string
@@ -76,6 +78,7 @@ type Commands struct {
 	others     factsCache
 	late       lateFacts
 	journals   journals
+	sightings  journal.Follower
 	noted      noted
 	lately     journal.Lately
 	writes     machine.Writes

@@ -21,6 +21,11 @@ var (
 	pastRequest = call.Declare[string, why.Report]("past", call.Relayable)
 	// newsRequest returns the entries of the journal after a cursor.
 	newsRequest = call.Declare[newsArgs, newsReply]("news", call.Relayable)
+	// sightingsRequest returns a part of the log of the host, and outagesRequest a part of its stored outages.
+	sightingsRequest = call.Declare[sightingsArgs, *sightingsReply]("sightings", call.Relayable)
+	outagesRequest   = call.Declare[outagesArgs, outagesReply]("outages", call.Relayable)
+	// changedRequest makes a host store the outages that are over.
+	changedRequest = call.Declare[call.Nothing, call.Nothing]("changed", call.Direct)
 )
 
 // Requests of the doctor.
@@ -65,6 +70,12 @@ func (c *Commands) HandleRequests() {
 		return why.Report{Now: time.Now(), Journal: c.past(alias)}
 	})
 	newsRequest.Handle(c.Peers, c.handleNews)
+	sightingsRequest.Handle(c.Peers, c.handleSightings)
+	outagesRequest.Handle(c.Peers, c.handleOutages)
+	changedRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) call.Nothing {
+		c.Announced.Set()
+		return call.Nothing{}
+	})
 
 	pingRequest.Handle(c.Peers, func(context.Context, netip.Addr, string) call.Nothing {
 		return call.Nothing{}

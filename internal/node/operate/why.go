@@ -79,14 +79,20 @@ func (c *Commands) Recount(ctx context.Context, text string, since time.Time, st
 
 // history returns the incidents of an alias, or of all ("").
 func (c *Commands) history(ctx context.Context, name string, since time.Time, story why.Story) why.History {
-	q := c.inquiry(c.collect(ctx, name, pastRequest), since)
-	q.Alias, q.Story = name, story
+	var nodes []why.Node
+	if story.None {
+		nodes = c.nodes(c.service(name))
+	} else {
+		nodes = c.collect(ctx, name, pastRequest)
+	}
+	q := c.inquiry(ctx, nodes, name, since)
+	q.Story = story
 	return why.Review(q)
 }
 
-// inquiry returns the past that the journals of all members have, with the services of the present.
-func (c *Commands) inquiry(nodes []why.Node, since time.Time) why.Inquiry {
-	return why.Inquiry{Past: why.Witnessed(nodes, since, time.Now()), Nodes: nodes, Services: roster.Services(c.View(), nil)}
+// inquiry returns the past of an alias, or of all (""), with the services of the present.
+func (c *Commands) inquiry(ctx context.Context, nodes []why.Node, alias string, since time.Time) why.Inquiry {
+	return why.Inquiry{Past: c.recall(ctx, nodes, alias, since), Alias: alias, Nodes: nodes, Services: roster.Services(c.View(), nil)}
 }
 
 // reportRequest is whyRequest or pastRequest.
@@ -96,25 +102,24 @@ type reportRequest = call.Request[string, why.Report]
 // request, and are asked first if there are too many. All other hosts get pastRequest.
 func (c *Commands) collect(ctx context.Context, alias string, request reportRequest) []why.Node {
 	s := c.service(alias)
-	return c.gather(ctx, s, func(ctx context.Context, n *why.Node) {
+	nodes := c.nodes(s)
+	askNodes(ctx, nodes, func(ctx context.Context, n *why.Node) {
 		if _, publishes := s.Candidate(n.Address); publishes {
 			c.ask(ctx, n, request, alias)
 		} else {
 			c.ask(ctx, n, pastRequest, alias)
 		}
 	})
+	return nodes
 }
 
-// gather returns all members. It calls ask for those that can answer, first for the hosts of a service.
-func (c *Commands) gather(ctx context.Context, s roster.Service, ask func(context.Context, *why.Node)) []why.Node {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
+// nodes returns all members, first the hosts of a service. Those that cannot answer are missing.
+func (c *Commands) nodes(s roster.Service) []why.Node {
 	hosts := append(hostsOf(s.Candidates), slices.DeleteFunc(roster.Hosts(c.View(), nil), func(h roster.Host) bool {
 		_, publishes := s.Candidate(h.Address)
 		return publishes
 	})...)
 	nodes := make([]why.Node, len(hosts))
-	var wanted []*why.Node
 	for i, h := range hosts {
 		n := &nodes[i]
 		n.Address, n.Name = h.Address, cmp.Or(h.Name, c.State.Name(h.Address))
@@ -125,14 +130,24 @@ func (c *Commands) gather(ctx context.Context, s roster.Service, ask func(contex
 			n.Missing = why.Removed
 		case !h.IsAlive() && !c.isDeaf(h.Address):
 			n.Missing = why.Silent
-		default:
-			wanted = append(wanted, n)
+		}
+	}
+	return nodes
+}
+
+// askNodes calls ask for the nodes that are not missing, in their order.
+func askNodes(ctx context.Context, nodes []why.Node, ask func(context.Context, *why.Node)) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	var wanted []*why.Node
+	for i := range nodes {
+		if nodes[i].Missing == 0 {
+			wanted = append(wanted, &nodes[i])
 		}
 	}
 	for _, n := range askInTurns(ctx, wanted, func(n *why.Node) { ask(ctx, n) }) {
 		n.Missing = why.NotAsked
 	}
-	return nodes
 }
 
 // ask gets the report of a node, with the times of our clock.
@@ -142,12 +157,17 @@ func (c *Commands) ask(ctx context.Context, n *why.Node, request reportRequest, 
 	n.Report = report
 	switch {
 	case err != nil, report.Now.IsZero():
-		n.Missing = why.NoResponse
-		n.IsHeard = c.Gossip.Hears(n.Address) && c.Gossip.Silence(n.Address) < time.Since(begin)/2
+		c.noteNoResponse(n, begin)
 	default:
 		if via.IsValid() {
 			n.Via = c.label(via)
 		}
 		n.Correct(ahead(n.Report.Now, begin))
 	}
+}
+
+// noteNoResponse marks a node that has not answered a request of that time.
+func (c *Commands) noteNoResponse(n *why.Node, asked time.Time) {
+	n.Missing = why.NoResponse
+	n.IsHeard = c.Gossip.Hears(n.Address) && c.Gossip.Silence(n.Address) < time.Since(asked)/2
 }

@@ -51,6 +51,9 @@ type Options struct {
 
 // Journal is the journal of this node. Many goroutines may use it.
 type Journal struct {
+	// Outages are stored beside the entries, and have their own Run.
+	Outages *Outages
+
 	opts   Options
 	file   *file
 	clock  clock
@@ -87,6 +90,7 @@ func lineOf(number int64, text []byte, e Entry) line {
 func New(o Options) *Journal {
 	j := &Journal{opts: o, topics: map[string][]line{}, earlier: boots{}, edition: rand.Uint64() | 1}
 	j.file = newFile(o, maxFile, j.content)
+	j.Outages = newOutages(o, &j.clock)
 	return j
 }
 

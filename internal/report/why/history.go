@@ -57,14 +57,24 @@ const maxIncidents, maxStories = 10_000, 200
 func Witnessed(nodes []Node, since, now time.Time) sighting.Past {
 	e := sighting.Evidence{Now: now}
 	for _, n := range nodes {
-		switch n.Missing {
-		case 0:
+		if n.Missing == 0 {
 			e.Logs = append(e.Logs, journal.Sightings(n.Address, n.Journal, now))
-		case Silent, NoResponse, NotAsked:
+		}
+	}
+	NoteAbsent(&e, nodes)
+	return e.Past(since)
+}
+
+// NoteAbsent adds to evidence the members that have not answered.
+func NoteAbsent(e *sighting.Evidence, nodes []Node) {
+	for _, n := range nodes {
+		if n.Missing != 0 && n.Missing != Removed {
+			e.Absent = append(e.Absent, n.Address)
+		}
+		if n.Missing == Silent || n.Missing == NoResponse || n.Missing == NotAsked {
 			e.Missing++
 		}
 	}
-	return e.Past(since)
 }
 
 // teller words an inquiry. It does not change once it is made.
