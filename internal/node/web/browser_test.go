@@ -35,6 +35,7 @@ type scene struct {
 	contacts  roster.Contacts
 	databases map[netip.Addr]map[string]*why.Database
 	journals  []why.Node
+	chronicle *why.Chronicle // if it is set, no newer one is made
 	facts     atomic.Pointer[facts]
 	known     chan struct{}
 	explained atomic.Int32
@@ -50,6 +51,9 @@ func (s *scene) Databases(context.Context) map[netip.Addr]map[string]*why.Databa
 }
 
 func (s *scene) Chronicle(context.Context) why.Chronicle {
+	if s.chronicle != nil {
+		return *s.chronicle
+	}
 	return why.Chart(why.Inquiry{Past: why.Witnessed(s.journals, time.Time{}, time.Now()), Nodes: s.journals, Services: roster.Services(s.View(), nil)})
 }
 
@@ -133,6 +137,8 @@ func TestBrowser(t *testing.T) {
 	t.Run("green only if known", b.greenOnlyIfKnown)
 	t.Run("no false promise", b.noFalsePromise)
 	t.Run("outage", b.outage)
+	t.Run("many outages", b.manyOutages)
+	t.Run("uptime follows its bar", b.uptimeFollowsBar)
 	t.Run("links to listeners", b.linksToListeners)
 	t.Run("headline", b.headline)
 	t.Run("many are down", b.manyAreDown)
@@ -194,8 +200,11 @@ func (b tab) outage(t *testing.T) {
 	s.journals = []why.Node{{Address: other, Missing: why.Silent}, {Address: third, Missing: why.NoResponse}, {Address: self, Report: why.Report{Journal: []journal.Entry{
 		{Time: at.Add(-time.Minute), Event: journal.Started, Records: true},
 		{Time: at.Add(-time.Minute), Event: journal.Seen, Alias: "www", Peer: other, Status: "active", Transition: 1},
+		stateOfWWW(at.Add(-time.Minute), "up"),
 		{Time: at.Add(3 * time.Second), Event: journal.Taking, Alias: "www", Transition: 2, Cause: cause.Silent.By(other).After(1), Unnoticed: 3},
+		stateOfWWW(at.Add(3*time.Second), "down"),
 		{Time: at.Add(4 * time.Second), Event: journal.Active, Alias: "www", Transition: 2},
+		stateOfWWW(at.Add(4*time.Second), "up"),
 		{Time: at.Add(10 * time.Second), Event: journal.Lost, Peer: other, Unnoticed: 10},
 	}}}}
 	b.open(t, s.raise(), "#www%40"+at.UTC().Format(time.RFC3339))

@@ -157,16 +157,11 @@ func (p *pages) past(r *http.Request) document {
 	})
 }
 
-// story sends the events and the picture of one incident of the timeline.
+// story sends the events and the picture of one incident, or null if the timeline no longer has it.
 func (p *pages) story(w http.ResponseWriter, r *http.Request) {
 	begin, _ := time.Parse(time.RFC3339, r.FormValue("begin")) // no incident begins at zero
-	story, found := p.past(r).Story(begin, r.FormValue("title"))
-	if !found {
-		http.Error(w, "the timeline has no such incident", http.StatusNotFound)
-		return
-	}
 	w.Header().Set("Content-Type", "application/json")
-	w.Write(encode(story))
+	w.Write(encode(p.past(r).Story(begin, r.FormValue("title"))))
 }
 
 // timeline sends a line for each incident, and the lanes, unless the browser has them already.

@@ -96,7 +96,7 @@ func TestTextOfOthers(t *testing.T) {
 	for path, kind := range map[string]string{
 		"/": "text/html; charset=utf-8", "/page.js": "text/javascript; charset=utf-8", "/style.css": "text/css; charset=utf-8",
 		"/table": "text/plain; charset=utf-8", "/why?alias=www": "text/plain; charset=utf-8", "/doctor": "text/plain; charset=utf-8",
-		"/timeline": "application/json", "/network": "application/json",
+		"/timeline": "application/json", "/story": "application/json", "/network": "application/json",
 	} {
 		r := httptest.NewRequest("GET", path, nil)
 		r.Host = "server-01"

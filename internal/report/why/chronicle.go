@@ -52,19 +52,19 @@ func Chart(q Inquiry) Chronicle {
 	return c
 }
 
-// Story returns the incident that begins at a time and has a title, with all that is known of it. It reports whether there is one.
-func (c Chronicle) Story(begin time.Time, title string) (Illustrated, bool) {
+// Story returns the incident that begins at a time and has a title, with all that is known of it, or nil.
+func (c Chronicle) Story(begin time.Time, title string) *Illustrated {
 	i := slices.IndexFunc(c.Incidents, func(in Incident) bool { return in.Title == title && in.Begin.Sub(begin).Abs() < moment })
 	if i < 0 {
-		return Illustrated{}, false
+		return nil
 	}
 	in := c.Incidents[i]
 	c.teller.addEvents(&in)
-	story := Illustrated{Incident: in.abridged(maxEvents), Commands: terminal.Commands(in.Again...)}
+	story := &Illustrated{Incident: in.abridged(maxEvents), Commands: terminal.Commands(in.Again...)}
 	if len(in.Aliases) > 0 {
 		story.Picture = c.teller.picture(&in, c.Lanes[in.Aliases[0]])
 	}
-	return story, true
+	return story
 }
 
 // abridged returns an incident with its first events, without their entries.

@@ -207,7 +207,7 @@ func TestStoriesOnRequest(t *testing.T) {
 	}
 	chronicle := Chart(n.Inquiry)
 	oldest := chronicle.Incidents[len(chronicle.Incidents)-1]
-	if story, _ := chronicle.Story(oldest.Begin, oldest.Title); !oldest.Begin.Equal(second(30)) || len(story.Events) != 1 || story.Picture == nil {
+	if story := chronicle.Story(oldest.Begin, oldest.Title); !oldest.Begin.Equal(second(30)) || len(story.Events) != 1 || story.Picture == nil {
 		t.Errorf("the oldest incident of the page: %+v", story)
 	}
 }

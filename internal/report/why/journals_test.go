@@ -63,7 +63,7 @@ func TestAnyJournal(t *testing.T) {
 		h, c := Review(p), Chart(p)
 		_ = h.Text()
 		for _, in := range c.Incidents {
-			if _, found := c.Story(in.Begin, in.Title); !found {
+			if c.Story(in.Begin, in.Title) == nil {
 				t.Fatalf("seed %d: no story for %s", seed, in.Title)
 			}
 		}

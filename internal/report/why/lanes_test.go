@@ -31,7 +31,7 @@ func TestPictures(t *testing.T) {
 		_, c := chartOf(t, "testdata/past/"+story+".txt")
 		got := story + "\n"
 		for _, listed := range c.Incidents {
-			in, _ := c.Story(listed.Begin, listed.Title)
+			in := c.Story(listed.Begin, listed.Title)
 			if in.Picture == nil || in.Out == 0 && !in.Unsure {
 				continue
 			}

@@ -31,7 +31,7 @@ function told(i) {
   if (!kept.running && kept.made !== model.past.made) {
     stories.set(id(i), Object.assign(kept, { running: true, made: model.past.made }));
     fetch('story?' + new URLSearchParams({ begin: i.begin, title: i.title })).then(response => response.json())
-      .then(story => { kept.story = story; }, () => {}).finally(() => { kept.running = false; changed(); });
+      .then(story => { kept.story = story || kept.story; }, () => {}).finally(() => { kept.running = false; changed(); });
   }
   return kept.story || i;
 }
