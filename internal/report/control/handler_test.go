@@ -36,6 +36,7 @@ func TestRequests(t *testing.T) {
 		{"GET", "/v1/records?phrase=server-02", "", 200, `{"records":[{"owner":"10.0.0.55","own":false,"address":"10.0.0.55","name":"server-02"`},
 		{"GET", "/v1/records?phrase=nothing", "", 200, `{"records":[]}`},
 		{"GET", "/v1/records?phrase=%28", "", 400, `{"error":"phrase \"(\" is not a regular expression: missing closing ): \"(\""}`},
+		{"GET", "/v1/incidents?story=some", "", 400, `{"error":"story: expected all, none, or a time`},
 		{"GET", "/v1/records?frase=a", "", 400, `{"error":"unknown parameter \"frase\""}`},
 		{"GET", "/v1/records?phrase=a&phrase=b", "", 400, `{"error":"parameter \"phrase\": given 2 times"}`},
 		{"GET", "/v1/records?phrase=%zz", "", 400, `{"error":"malformed query`},

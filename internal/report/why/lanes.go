@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/journal"
 )
@@ -124,6 +125,8 @@ func (t *teller) host(alias string, host netip.Addr, causes []seenCause) (l Lane
 	sortEntries(entries)
 	for _, e := range entries {
 		switch of, state := t.dutyIn(e); {
+		case e.is(journal.Taking) && e.Cause.Is(cause.Silent) && e.Cause.Node == host && !t.hasJournal(host, e.Time):
+			l.paint(span{e.Time, forever}, Stretch{State: Failing, Code: sighting.Silent})
 		case of != host:
 		case state != "":
 			l.paint(span{e.Time, forever}, Stretch{State: state})
