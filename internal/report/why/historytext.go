@@ -126,14 +126,8 @@ func (i *Incident) when() string {
 	from, to := i.Begin.Local(), i.End.Local()
 	text := from.Format("2006-01-02 15:04:05")
 	switch {
-	case i.End.IsZero() && i.Times > 1:
-		return "first at " + text + from.Format(" MST")
 	case i.End.IsZero():
-		text = "since " + text + from.Format(" MST")
-		if i.Out > 0 {
-			text += ", for " + bounded(seconds(i.Out), i.Unsure)
-		}
-		return text
+		return "since " + text + from.Format(" MST")
 	case to.Sub(from) < time.Second && from.Second() == to.Second():
 		return text + from.Format(" MST")
 	case from.YearDay() != to.YearDay():

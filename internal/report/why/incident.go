@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -88,8 +89,11 @@ type outage struct {
 	room span
 }
 
-// state returns the worst that clients are known to have got.
+// state returns the worst that clients are known to have got, or of an outage that lasts, what they get now.
 func (o outage) state() availability.State {
+	if n := len(o.Lane); o.Lasts && n > 0 {
+		return o.Lane[n-1].Saw
+	}
 	for _, state := range []availability.State{availability.Down, availability.Degraded} {
 		if o.Time(state) > 0 {
 			return state
@@ -183,7 +187,7 @@ func (t *teller) outageIncident(shared []outage) Incident {
 		in.Unsure = true
 		in.AtMost = len(first.Lane) > 0 && (first.Lane[0].Saw == availability.Unknown || first.Lane[len(first.Lane)-1].Saw == availability.Unknown)
 	}
-	in.Title = terminal.Printable(in.outageTitle(t.describe(subjects), len(namesOf(subjects)) > 1, unknown))
+	in.Title = terminal.Printable(in.outageTitle(t.describe(subjects), len(namesOf(subjects)) > 1, first.state(), unknown))
 	if first.Lasts && first.Kind == availability.Service {
 		in.Again = append(in.Again, "For what to do now: mrkmctl why "+string(shell.Word(first.Name)))
 	}
@@ -266,27 +270,28 @@ func lastingCause(causes []seenCause, outage span) int {
 }
 
 // outageTitle returns what the clients of some subjects got, and for how long.
-func (in *Incident) outageTitle(subjects string, areSeveral bool, unknown time.Duration) string {
+func (in *Incident) outageTitle(subjects string, areSeveral bool, state availability.State, unknown time.Duration) string {
 	was, is := "was", "is"
 	if areSeveral {
 		was, is = "were", "are"
 	}
-	state, length := availability.Down, seconds(in.Out)
-	if in.Out == 0 {
-		state, length = availability.Degraded, seconds(in.Degraded)
+	before := ""
+	if in.Out > 0 && state != availability.Down {
+		before = fmt.Sprintf(", after %s down", exactly(seconds(in.Out)))
 	}
 	switch {
 	case in.Halted > 0 && in.lasts():
 		return fmt.Sprintf("%s %s not running", subjects, is)
 	case in.Halted > 0:
 		return fmt.Sprintf("%s did not answer for up to %s", subjects, exactly(unknown))
-	case length == 0 && in.lasts():
-		return fmt.Sprintf("no host knows whether %s %s served", subjects, is)
-	case length == 0:
+	case state == availability.Unknown && in.lasts():
+		return fmt.Sprintf("no host knows whether %s %s served%s", subjects, is, before)
+	case state == availability.Unknown:
 		return fmt.Sprintf("%s may have been down for up to %s", subjects, exactly(unknown))
 	case in.lasts():
-		return fmt.Sprintf("%s %s %v", subjects, is, state)
+		return fmt.Sprintf("%s %s %v%s", subjects, is, state, before)
 	}
+	length := seconds(cmp.Or(in.Out, in.Degraded))
 	title := fmt.Sprintf("%s %s %v for %s", subjects, was, state, bounded(length, in.Unsure))
 	if most := exactly(length + unknown); in.Unsure && most != exactly(length) {
 		title += ", at most " + most

@@ -135,6 +135,14 @@ func TestUnknownTimeIsNeitherUpNorDown(t *testing.T) {
 	}
 }
 
+// TestLastingOutageHasPresentState: the title does not call down what serves some clients again.
+func TestLastingOutageHasPresentState(t *testing.T) {
+	n := newNight(100)
+	n.outage(api, 60, silentA, part{availability.Degraded, 37}, down(3))
+	n.outage(web, 60, silentA, down(3), part{availability.Degraded, 37})
+	wantLines(t, Review(n.Inquiry).List(), "03:01:00  api is down: a was silent", "03:01:00  web is degraded, after 3.0 s down: a was silent")
+}
+
 // TestCausesWithoutHarm: each is an incident, once for all its services and repeats. A wait is not, nor what an outage tells.
 func TestCausesWithoutHarm(t *testing.T) {
 	n := newNight(7200)

@@ -20,7 +20,7 @@ import (
 // witnesses are those that notice first that a node is gone or back: any of the others.
 var witnesses = regexp.MustCompile(`server-0\d  (server-0\d (no longer )?responds)`)
 
-var clocks = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d)?|down for (up to )?[\d.]+ s`)
+var clocks = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d)?|down for [\d.]+ s`)
 
 // wantWhy compares the explanation that a host gives, without its times.
 func wantWhy(t *testing.T, h *sim.Host, want string) {
@@ -140,7 +140,7 @@ What happened:
 		c.Hosts[1].Start()
 		time.Sleep(5 * time.Second)
 		wantWhy(t, c.Hosts[0], `mysql-server has been active on server-03 (10.0.0.3) since T, for 1 minute.
-server-03 took over because the daemon on server-02 hung or was killed, or the host lost power.
+server-03 took over because server-02 lost its power, or was reset.
 If server-03 died now, server-02 would take over after 3 s.
 No automatic failback to server-02 (preempt is off on server-03). To move it: mrkmctl move mysql-server server-02
 mysql-server was T, until T. All outages: mrkmctl why mysql-server --since 7d
@@ -276,10 +276,8 @@ func TestFirewallBeforeActiveHost(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := sim.NewCluster(t, 3)
 				c.OneActive()
-				want, incidents := "perhaps an outage: see below; degraded for 60 s.", 2 // that time, and the fault of the network
 				if exclusive {
 					c.Exclusive()
-					want, incidents = "meanwhile: packets from server-02 and server-03 to server-01 do not arrive.", 1
 				}
 				c.Start()
 				defer c.Stop()
@@ -291,9 +289,10 @@ func TestFirewallBeforeActiveHost(t *testing.T) {
 				time.Sleep(30 * time.Second)
 				for _, h := range c.Hosts {
 					past, err := h.Core().History(t.Context(), sim.Service, begin)
-					if text := past.Text(); err != nil || len(past.Incidents) != incidents || !strings.Contains(text, want) {
-						t.Errorf("%s: %v\n%s", h.Addr, err, text)
+					if err != nil {
+						t.Fatal(err)
 					}
+					wantWords(t, past.Text(), ": 1 outage", "packets from server-02 to server-01 do not arrive", "packets from server-03 to server-01 do not arrive")
 				}
 			})
 		})
