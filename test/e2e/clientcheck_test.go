@@ -60,7 +60,7 @@ func TestClientCheck(t *testing.T) {
 func TestClientCheckOfSilentHost(t *testing.T) {
 	parallel(t)
 	for _, c := range []struct{ passes, status, history, answer string }{
-		{"tcp dport " + vipPort + " accept; tcp sport " + vipPort + " accept;", "the state of web is unknown", "had no response from server-01", "server-01"},
+		{"tcp dport " + vipPort + " accept; tcp sport " + vipPort + " accept;", "the state of web is unknown", "the daemon on server-01 ran on, but", "server-01"},
 		{"", "web is DOWN", "web was down for … did not hear it … frozen", ""},
 	} {
 		t.Run(c.status, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestClientCheckOfSilentHost(t *testing.T) {
 			for _, h := range all {
 				h.says(t, "WARNING: web is frozen", "status")
 			}
-			if text := standby.says(t, c.history, "why", "web", "--since", "1h"); c.answer != "" && strings.Contains(text, "down for") {
+			if text := standby.says(t, c.history, "why", "web", "--since", "1h", "--story"); c.answer != "" && strings.Contains(text, "down for") {
 				t.Fatalf("clients were served:\n%s", text)
 			}
 		})

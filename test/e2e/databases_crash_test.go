@@ -49,7 +49,7 @@ func TestServerEndings(t *testing.T) {
 				// Only causes end with a full stop. A crash before the first poll of a new primary is a second cause of one outage.
 				var past []byte
 				primary.wait(t, "the history has: "+cause, func() string {
-					past, _ = cluster.hosts[0].Command("mrkmctl", "why", "db", "--since", "1h").CombinedOutput() // after an error, it lacks the cause
+					past, _ = cluster.hosts[0].Command("mrkmctl", "why", "db", "--since", "1h", "--story").CombinedOutput() // after an error, it lacks the cause
 					return contains(string(past), cause+".\n")
 				})
 				t.Logf("%s", past[strings.LastIndex(string(past), "\n\n")+1:])

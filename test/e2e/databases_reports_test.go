@@ -47,7 +47,7 @@ func (d *databases) judgeReports(t *testing.T, w reportWatch, since time.Time, b
 		return
 	}
 	d.note(t, "WRONG REPORT after %s, with a longest stall of %.1f s: %v\n%s",
-		d.kind, stall.Seconds(), ruling.Wrong, asked.mrkmctl(t, "why", "db", "--since", since.Format(time.RFC3339)))
+		d.kind, stall.Seconds(), ruling.Wrong, asked.mrkmctl(t, "why", "db", "--since", since.Format(time.RFC3339), "--story"))
 	d.note(t, "%s has recorded:\n%s", after.name, after.recordedStates(t, since.Add(-time.Minute)))
 }
 

@@ -34,12 +34,12 @@ alias:
 	const unstarted = "connection refused (port 8080 belonged to nginx.service: ExecStartPre exited with status 1)"
 	l.active.shell(t, "echo typo >/etc/nginx/conf.d/typo.conf; ! systemctl restart nginx")
 	l.standby.prints(t, "mrkmctl status", "app is DOWN", killed, unstarted)
-	l.standby.prints(t, "mrkmctl why app --since 1h", killed, unstarted)
+	l.standby.prints(t, "mrkmctl why app --since 1h --story", killed, unstarted)
 
 	l.active.shell(t, "rm /etc/nginx/conf.d/typo.conf; systemctl start nginx")
 	l.serves(t)
 	l.standby.prints(t, "mrkmctl status", "so app has no standby")
-	l.standby.prints(t, "mrkmctl why app --since 1h", killed, unstarted)
+	l.standby.prints(t, "mrkmctl why app --since 1h --story", killed, unstarted)
 }
 
 // TestServerLeftAtLoopback: a deploy binds nginx to 127.0.0.1 on both hosts of a name. The checks pass, and no client is served.

@@ -212,7 +212,7 @@ func TestOtherMachineLater(t *testing.T) {
 	if all[1].logged(mark{}, contested) >= 0 {
 		t.Error("the standby warns, too")
 	}
-	all[1].says(t, one.name+" may reach another machine, which has "+vip+", too: its MAC address is ", "--why", "web", "--since", "1h")
+	all[1].says(t, one.name+" may reach another machine, which has "+vip+", too: its MAC address is ", "--why", "web", "--since", "1h", "--story")
 }
 
 // TestOtherMachineWithHostAddress: a machine without Murakumo takes the address of a host, and announces it all the time. That host and the
@@ -267,7 +267,7 @@ func TestStaleNeighbour(t *testing.T) {
 
 	run(t, "ip", "-n", router, "neigh", "del", vip, "dev", "eth0")
 	c.wantAnswer(t, "the entry is cleared", two, time.Minute)
-	two.says(t, "web was degraded for about", "why", "web", "--since", "1h")
+	two.says(t, "web was degraded for", "why", "web", "--since", "1h")
 }
 
 // TestMistypedVIP: a reload gives the service another address on all hosts, and its clients stay at the former one.
@@ -297,5 +297,5 @@ func TestMistypedVIP(t *testing.T) {
 	all[1].says(t, "web is degraded", "why", "web", "--since", "1h")
 	change(mistyped, vip)
 	c.wantAnswer(t, "the address is back", all[0], time.Minute)
-	all[1].says(t, "web was degraded for about", "why", "web", "--since", "1h")
+	all[1].says(t, "web was degraded for", "why", "web", "--since", "1h")
 }

@@ -261,7 +261,7 @@ func TestNight(t *testing.T) {
 	}
 	t.Run("the-morning-after", func(t *testing.T) {
 		for _, h := range n.hosts[:3] {
-			h.says(t, morning, "--why", "web", "--since", "1h")
+			h.says(t, morning, "--why", "web", "--since", "1h", "--story")
 		}
 	})
 }

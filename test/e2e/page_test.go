@@ -57,7 +57,7 @@ func TestPage(t *testing.T) {
 	b.Shows(t, "server-01 10.0.0.11 alive", "server-02 10.0.0.12 alive")
 
 	for _, h := range all {
-		h.says(t, " were both active for  … It can recur until you know why server-0", "--why", "web", "--since", "1h")
+		h.says(t, " were both active for  … It can recur until you know why server-0", "--why", "web", "--since", "1h", "--story")
 	}
 
 	conf := filepath.Join(three.dir, "murakumo.yml")

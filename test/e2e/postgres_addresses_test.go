@@ -53,7 +53,7 @@ func TestNewAddresses(t *testing.T) {
 		}
 	}
 	t.Log(last.mrkmctl(t, "replace-voter", "10.0.0.11,10.0.0.21"))
-	if out := last.mrkmctl(t, "why", "--since", "1h") + last.mrkmctl(t, "why", "db", "--since", "1h"); strings.Contains(out, "replaced the voter") {
+	if out := last.mrkmctl(t, "why", "--since", "1h", "--story") + last.mrkmctl(t, "why", "db", "--since", "1h", "--story"); strings.Contains(out, "replaced the voter") {
 		t.Errorf("the history has a command that has failed:\n%s", out)
 	}
 

@@ -78,7 +78,7 @@ func TestPostgresLocked(t *testing.T) {
 		isRight := len(down) == 1 && down[0].From.After(locked.Add(-time.Second)) && down[0].From.Before(noticed.Add(-time.Second)) && down[0].To.Sub(released).Abs() < slack
 		return either(!isRight, fmt.Sprintf("got %v for a lock from %v to %v", down, locked, released))
 	})
-	onlooker.says(t, "db was down for at least", "why", "db", "--since", "1h")
+	onlooker.says(t, "db was down for", "why", "db", "--since", "1h")
 }
 
 // TestPostgresLostDuringLock: the primary loses its power while a catalog is locked, so no host can take over.

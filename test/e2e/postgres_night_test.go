@@ -84,7 +84,7 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	}
 	severed.isFound(t, d.data[0])
 	wait(t, "the story of the next morning has it", settle, func() string {
-		return contains(d.data[0].mrkmctl(t, "--why", "db", "--since", "1h"), "server-01: no response from the port")
+		return contains(d.data[0].mrkmctl(t, "--why", "db", "--since", "1h", "--story"), "server-01: no response from the port")
 	})
 	run(t, append([]string{"ip", "-n", d.data[0].ns, "rule", "del"}, rule...)...)
 	d.healthy(t)

@@ -212,7 +212,7 @@ func TestFullForClients(t *testing.T) {
 	proven(first)
 	d.servers[0].query(t, "ALTER ROLE app CONNECTION LIMIT 0")
 	t.Log(one.says(t, two.name+" cannot reach db … SQLSTATE 53300: too many connections", "status"))
-	one.says(t, "degraded for … SQLSTATE 08P01 … too many connections", "why", "db", "--since", "1h")
+	one.says(t, "degraded for … SQLSTATE 08P01 … too many connections", "why", "db", "--since", "1h", "--story")
 	if d.observer.holder() != one {
 		t.Error("the primary has moved")
 	}

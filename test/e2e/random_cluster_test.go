@@ -195,7 +195,7 @@ func (c *mixedCluster) keepLogs(t *testing.T, seed uint64) {
 	dir, err := os.MkdirTemp(filepath.Join(top(t), "bin"), fmt.Sprintf("random-%d-", seed))
 	must(t, err)
 	for _, h := range c.hosts {
-		write(t, filepath.Join(h.dir, "why.txt"), h.mrkmctl(t, "why")+h.mrkmctl(t, "why", "--since", "24h"), 0o644)
+		write(t, filepath.Join(h.dir, "why.txt"), h.mrkmctl(t, "why")+h.mrkmctl(t, "why", "--since", "24h", "--story"), 0o644)
 		run(t, "cp", "-a", "--", h.dir, dir)
 	}
 	t.Log("the logs are in", dir)

@@ -102,7 +102,7 @@ func TestRedisSlowCommand(t *testing.T) {
 		t.Errorf("the last copy was disturbed, and the client got: %s", reply)
 	}
 	d.healthyPair(t)
-	if history := client.mrkmctl(t, "why", "db", "--since", "5m"); !strings.Contains(history, "the daemon killed the database server") {
+	if history := client.mrkmctl(t, "why", "db", "--since", "5m", "--story"); !strings.Contains(history, "the daemon killed the database server") {
 		t.Errorf("the history lacks the kill of the first primary:\n%s", history)
 	}
 	d.complete(t)

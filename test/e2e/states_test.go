@@ -116,7 +116,7 @@ func TestListenerOutage(t *testing.T) {
 	})
 	wait(t, "the remedy has the limit", settle, d.prints("clients wait longer than 1s, raise check-timeout", "status"))
 	isSlow.Store(false)
-	wait(t, "the length is an estimate", settle, d.prints(" for about ", "why", "web", "--since", "5m"))
+	wait(t, "the history has that outage, too", settle, d.prints(": 2 outages", "why", "web", "--since", "5m"))
 }
 
 // A listener is degraded while a load balancer in front, which it has served, sends no PROXY header.

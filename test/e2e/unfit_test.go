@@ -76,7 +76,7 @@ func TestOutageWithoutBackend(t *testing.T) {
 	three.says(t, "web is down", "why", "web", "--since", "1h") // the journal gets a state with the next look, a moment after status
 	three.mrkmctl(t, "move", "web", "server-03")
 	l.awaitListener(t, "the move")
-	three.says(t, "web was down for … Cause: … the listener front on server-01 … no backend", "why", "web", "--since", "1h")
+	three.says(t, "web was down for … Cause: … the listener front on server-01 … no backend", "why", "web", "--since", "1h", "--story")
 }
 
 // TestDrainAvoidsStandbyAfterFailedTakeover: the host in place of the one without a backend fails, and a third one serves.

@@ -23,7 +23,7 @@ func TestHungUnit(t *testing.T) {
 	server := func(verb, unit string) string { return l.active.Name + " " + verb + " " + unit + " with the address" }
 	l.active.shell(t, "systemctl kill --signal=STOP nginx")
 	l.noted(t, []string{server("stop", "nginx"), server("stop", "cache"), server("start", "cache"), server("start", "nginx")})
-	l.standby.prints(t, "mrkmctl why app --since 1h", "its unit-check fails")
+	l.standby.prints(t, "mrkmctl why app --since 1h --story", "its unit-check fails")
 
 	l.standby.shell(t, "mrkmctl pause app")
 	l.active.shell(t, "systemctl stop nginx")

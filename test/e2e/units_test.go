@@ -72,7 +72,7 @@ func newUnitLab(t *testing.T) *unitLab {
 			t.Logf("the units:\n%s", notes)
 			for _, h := range all {
 				log, _ := os.ReadFile(h.StoredPath("/var/log/murakumo/log")) // the host may be off
-				t.Logf("%s:\n%s%s", h.Name, h.try("mrkmctl status; mrkmctl why app --since 1h"), log)
+				t.Logf("%s:\n%s%s", h.Name, h.try("mrkmctl status; mrkmctl why app --since 1h --story"), log)
 			}
 		}
 	})
@@ -300,7 +300,7 @@ func (l *unitLab) killUnit(t *testing.T) {
 		l.noted(t, []string{name + " stop nginx with the address", name + " start cache with the address", name + " start nginx with the address"})
 		l.isWhole(t)
 	}
-	l.standby.prints(t, "mrkmctl why app --since 1h", "cache: its main process was killed by signal 9")
+	l.standby.prints(t, "mrkmctl why app --since 1h --story", "cache: its main process was killed by signal 9")
 	l.active.shell(t, killCache)
 	l.swap()
 	l.noted(t, []string{name + " stop nginx", name + " stop disk"}, starts(l.active))
@@ -315,7 +315,7 @@ func (l *unitLab) breakUnit(t *testing.T) {
 	l.swap()
 	l.endsWith(t, []string{l.standby.Name + " stop disk"}, starts(l.active))
 	l.active.prints(t, "mrkmctl status", "app has failed on "+l.standby.Name)
-	for _, command := range []string{"mrkmctl why app", "mrkmctl why app --since 1h", pageState} {
+	for _, command := range []string{"mrkmctl why app", "mrkmctl why app --since 1h --story", pageState} {
 		l.active.prints(t, command, "cache: ExecStartPre exited with status 3")
 	}
 	l.standby.shell(t, "rm /run/fail-start-cache; mrkmctl run-hook app")

@@ -120,6 +120,10 @@ func wantPeriod(t *testing.T, h *sim.Host, state availability.State, from, to ti
 		t.Fatal(err)
 	}
 	periods := slices.DeleteFunc(history.Periods, func(p availability.Period) bool { return p.State != state })
+	for len(periods) > 1 && periods[1].From.Sub(periods[0].To) <= time.Second { // such a pause ends no outage
+		periods[1].From = periods[0].From
+		periods = periods[1:]
+	}
 	if len(periods) != 1 {
 		t.Fatalf("the service was %v in %+v:\n%s", state, periods, history.Text())
 	}

@@ -81,7 +81,7 @@ func wantOutages(t *testing.T, h *sim.Host, since time.Time, times int, seconds 
 	t.Helper()
 	past := historyOn(t, h, sim.Service, since)
 	outages := slices.DeleteFunc(slices.Clone(past.Incidents), func(in why.Incident) bool { return in.Out == 0 })
-	if len(outages) != 1 || outages[0].Times != times || math.Abs(outages[0].Out/float64(times)-seconds) > 2 {
+	if len(outages) != times || slices.ContainsFunc(outages, func(in why.Incident) bool { return math.Abs(in.Out-seconds) > 2 }) {
 		t.Errorf("want %d outages of %v s in\n%s", times, seconds, past.Text())
 	}
 }

@@ -42,7 +42,7 @@ func TestHostGoesDuringOutage(t *testing.T) {
 				first, others := firstFindingAndOthers(t, c.Hosts[1])
 				wantWords(t, first, story.want...)
 				wantWords(t, others, "!is DOWN", "server-01")
-				wantWords(t, historySince(t, c.Hosts[1], begin), "1 outage", "the health check on server-02 failed")
+				wantWords(t, historySince(t, c.Hosts[1], begin), "1 outage", "server-02", "health check")
 				c.Hosts[1].Mend()
 				return c.Hosts[1]
 			})

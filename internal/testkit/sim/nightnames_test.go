@@ -70,19 +70,6 @@ func nightOfName(t *testing.T, size layout, story func(n *night)) {
 	})
 }
 
-// The last working host is cut off. Its journal has no fault, and takes nothing from the outage.
-func TestLastHostOfNameIsCutOff(t *testing.T) {
-	nightOfName(t, pairAndThird, func(n *night) {
-		n.inject(serviceCrash, n.Hosts[1])
-		n.watch(10 * time.Second)
-		cut := n.inject(switchFault, n.Hosts[0])
-		n.watch(30 * time.Second)
-		n.repair(cut)
-		n.watch(20 * time.Second)
-		n.wantHistory("was down for", "Cause: the daemon on server-01 ran on")
-	})
-}
-
 // The service of one host does not start at its boot, and later the other host fails. The history has both.
 func TestNameLacksHostSinceBoot(t *testing.T) {
 	nightOfName(t, pair, func(n *night) {

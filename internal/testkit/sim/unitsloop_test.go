@@ -350,7 +350,8 @@ func TestUnitSaysWhyItFails(t *testing.T) {
 		began = time.Now()
 		h.EditUnit("server", func(u *sim.Unit) { u.FailedRun = "" })
 		crashLoop(t, h, 300*time.Millisecond, 10)
-		wantWords(t, historySince(t, c.Hosts[2], began), "signal 9", "!"+line)
+		incidents := historyOn(t, c.Hosts[2], sim.Service, began).Incidents
+		wantWords(t, incidents[len(incidents)-1].Text(), "is down", "signal 9", "!"+line)
 		becomesUp(t, c, 10*time.Second)
 		return h
 	})

@@ -69,7 +69,7 @@ func TestCutOfStandbyIsNoOutage(t *testing.T) {
 		n.watch(8 * time.Second)
 		n.repair(cut)
 		n.watch(15 * time.Second)
-		n.wantHistory("no outage", "100 %", "!unknown")
+		n.wantHistory("100 %", "!was down", "!unknown")
 	})
 }
 
