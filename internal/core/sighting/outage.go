@@ -56,6 +56,11 @@ func (e Evidence) Outages(subject availability.Subject, since time.Time) (all []
 	return all
 }
 
+// isFirstStart reports whether it is only the wait for the first host of a new service. No client has lost anything.
+func (o Outage) isFirstStart(firstSeen, now time.Time) bool {
+	return !o.From.After(firstSeen) && o.To.Before(now) && o.Causes[0].Saw.Code == Free
+}
+
 // between returns the part of an outage between two times.
 func (o Outage) between(from, to time.Time) Outage {
 	o.From, o.To = latest(o.From, from), earliest(o.To, to)

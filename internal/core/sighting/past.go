@@ -71,6 +71,9 @@ func (f *File) course(e Evidence, since time.Time) Course {
 		c.Lane.Note(availability.Up, latest(known, from), to)
 	}
 	at := f.From
+	if len(all) > 0 && all[0].isFirstStart(f.From, e.Now) {
+		at, all = all[0].To, all[1:]
+	}
 	for _, o := range all {
 		if !at.IsZero() {
 			calm(at, o.From)

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -37,8 +38,8 @@ func TestSingleFault(t *testing.T) {
 func (n *night) wantGoodGrades() {
 	past := n.judgeHistory()
 	g := n.gradings[len(n.gradings)-1]
-	if len(past.Incidents) == 0 {
-		n.wrong("the history is empty")
+	if !slices.ContainsFunc(past.Incidents, func(in why.Incident) bool { return in.Out > 0 }) {
+		n.wrong("the history has no outage")
 	}
 	for _, c := range g.cases {
 		if c.grade == hedged || c.grade == triggerMissed {

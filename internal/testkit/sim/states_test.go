@@ -187,6 +187,17 @@ func awaitService(t *testing.T, h *sim.Host) {
 	t.Fatal("no host serves it")
 }
 
+// TestFirstStartIsNoOutage: the past of a service begins when a host serves it.
+func TestFirstStartIsNoOutage(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		for range 2 { // before and after it could be stored
+			wantWords(t, historyOn(t, c.Hosts[1], sim.Service, time.Now().Add(-time.Hour)).Text(), "Uptime: 100 %", "!down")
+			time.Sleep(time.Minute)
+		}
+		return c.Hosts[0]
+	})
+}
+
 // TestNeverServed: no host has ever had the service, so none has served it last.
 func TestNeverServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
