@@ -13,6 +13,8 @@ const (
 type Rule struct {
 	// ByHook reports that verify reads, and on-activate takes. Standbys do nothing then.
 	ByHook bool
+	// HandsOver reports that a few repairs give the duty to a standby, if one is ready.
+	HandsOver bool
 	// Takeover is how long after its last heartbeat a standby may still be moving the resource.
 	Takeover time.Duration
 	// Spread shortens the time between two tests of a standby, so that hosts and aliases differ.
@@ -139,6 +141,8 @@ type tenure struct {
 	Left bool
 	// Failed is the series of takes that failed.
 	Failed Series
+	// Repairs are those since a candidate fell silent.
+	Repairs Repairs
 
 	// unproven reports that only one reading says that an owed move has happened. It can be stale.
 	unproven bool

@@ -121,10 +121,15 @@ func (d *step) follow() {
 		d.plan(Where, 0)
 	}
 	d.sole = d.at.isSole()
+	if !d.at.Unheard {
+		d.Repairs = Repairs{}
+	}
+	d.Repairs.noteHook(d.now, d.at.Held)
 }
 
 // claim makes this host take the resource. Clients wait for that, so no earlier pause counts.
 func (d *step) claim() {
+	d.Repairs = Repairs{}
 	if !d.Active || d.rule.ByHook {
 		return
 	}
@@ -150,8 +155,10 @@ func (d *step) note(r Read) {
 		d.freeAgain = false
 	case Here:
 		unproven := d.Owed || d.unproven && d.Place != Here
-		d.tenure, d.Blind = tenure{Active: d.Active, Place: Here, unproven: unproven}, Series{}
+		d.Repairs.noteIntact()
+		d.tenure, d.Blind = tenure{Active: d.Active, Place: Here, Repairs: d.Repairs, unproven: unproven}, Series{}
 	default:
+		d.Repairs.noteGone(d.now)
 		d.Owed = d.Owed || d.unproven && d.isLostLongAgo()
 		if r.Place == Free && d.Place != Free && d.suspectsLateMove() {
 			d.lateMoveEnds = d.now.Add(d.rule.Takeover)
@@ -167,7 +174,7 @@ func (d *step) decide(known bool) {
 	// A host that has begun a move goes on without a result, or a fault of its own way to the cloud
 	// would keep the duty here.
 	wanted := d.Owed || d.Gone.Count > 0 && (known || d.Failed.Count > 0)
-	allowed := d.mayTake()
+	allowed := d.mayTake() && !d.pausesRepairs()
 	if known {
 		d.Left = wanted && !allowed
 	}
@@ -179,6 +186,7 @@ func (d *step) decide(known bool) {
 	case !wanted || !allowed:
 		d.plan(Where, pause)
 	case d.rule.ByHook:
+		d.Repairs.begin(d.now)
 		d.effects = append(d.effects, Repair)
 		d.plan(Where, pause)
 	case d.Failed.Count >= maxFailures && d.better:

@@ -15,6 +15,7 @@ import (
 // present output.
 //
 //	by-hook                        verify reads, and on-activate takes
+//	hands-over                     a few repairs give the duty to a standby
 //	standby, active                what this host is; active begins without a claim, as after a restart
 //	activate, claim, look          it becomes active with a claim; the events Claim and Look
 //	others heard|lost|unheard      lost: a standby falls silent now; unheard: the former active host is silent
@@ -55,6 +56,8 @@ func (p *player) command(w []string) {
 	switch w[0] {
 	case "by-hook":
 		p.rule.ByHook = true
+	case "hands-over":
+		p.rule.HandsOver = true
 	case "standby", "active":
 		p.at.Active = w[0] == "active"
 		p.step(nil)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -213,7 +214,9 @@ func (x *Duty) logResource(r *resource, before cloud.State) {
 	if r.isCloud() {
 		log = log.With("address", r.address)
 	}
-	if s.Left && !before.Left {
+	if ends := s.Repairs.PauseEnds; s.Left && ends.After(before.Repairs.PauseEnds) {
+		log.Warn("the repair was undone while a candidate is silent; the next one waits", "until", ends.Round(time.Second), "error", s.Gone.Detail, "problem", problem.LeftToSilent.Code)
+	} else if s.Left && !before.Left {
 		log.Warn("another host may have taken over; taking nothing back until all candidates are heard", "error", s.Gone.Detail, "problem", problem.LeftToSilent.Code)
 	}
 	switch blind := s.IsBlind() && !before.IsBlind(); {
@@ -273,6 +276,9 @@ func (rs *resources) problems(alias string) (all []problem.Problem) {
 		}
 		address := problem.CloudAddress{Alias: alias, Address: r.address, Detail: s.Unready}
 		switch {
+		case s.Left && time.Now().Before(s.Repairs.PauseEnds):
+			s.Gone.Detail = fmt.Sprintf("the last repair was undone, so on-activate waits until %s: %s", s.Repairs.PauseEnds.Format("15:04:05 MST"), s.Gone.Detail)
+			all = append(all, problem.LeftToSilent.With(of(s.Gone)))
 		case s.Left:
 			all = append(all, problem.LeftToSilent.With(of(s.Gone)))
 		case !r.isCloud() && s.Gone.Count > 1:

@@ -219,7 +219,8 @@ const maxSpread = time.Minute
 func (x *Duty) resourceRule(r *resource) cloud.Rule {
 	cfg := x.resources.of
 	if !r.isCloud() { // the next reading comes up to 10 s later, and a hook's failure is retried
-		return cloud.Rule{ByHook: true, Takeover: cfg.TakeoverAfter + cfg.ActivateTimeout + 20*time.Second}
+		handsOver := cfg.HookStyle == config.StyleService || len(cfg.Units) > 0
+		return cloud.Rule{ByHook: true, HandsOver: handsOver, Takeover: cfg.TakeoverAfter + cfg.ActivateTimeout + 20*time.Second}
 	}
 	h := fnv.New64a()
 	h.Write(append(x.Self.AsSlice(), r.address.AsSlice()...))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/cloud"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -283,6 +284,35 @@ func TestVerifyAfterLostStandby(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSharedResourceInPartition: nothing in the file shows that the hosts share what on-activate attaches. Each
+// repairs it once, and then clients are left in peace. The operator can still choose the side.
+func TestSharedResourceInPartition(t *testing.T) {
+	oneActiveOf(t, 2, func(c *sim.Cluster) {
+		byHook("plain")(c)
+		c.World.SilenceNeighbours()
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].VerifySees = cloud.SeesHost })
+		}
+	}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		first := c.Hosts[0]
+		heal := c.Net.Cut(sim.Partition([]netip.Addr{first.Addr}, []netip.Addr{c.Hosts[1].Addr}))
+		time.Sleep(100 * time.Second)
+		if wrong := moved(c, 0, 1, 0, 1)(); wrong != "" {
+			t.Fatal(wrong)
+		}
+		if text := fmt.Sprint(first.Core().Problems(t.Context())); !strings.Contains(text, "the last repair was undone, so on-activate waits until") {
+			t.Errorf("the pause is not reported: %s", text)
+		}
+		c.Hosts[1].Kill()
+		if err := first.Core().RunHook(t.Context(), sim.Service); err != nil {
+			t.Fatal(err)
+		}
+		c.Within(5*time.Second, "run-hook takes it", moved(c, 0, 1, 0, 1, 0))
+		heal()
+		return first
+	})
 }
 
 // TestCloudWhy: an outage is over when the cloud has moved.
