@@ -139,6 +139,9 @@ func TestBrowser(t *testing.T) {
 	t.Run("database and listeners", b.databaseAndListeners)
 	t.Run("names stay text", b.namesStayText)
 	t.Run("large", b.large)
+	t.Run("search", b.search)
+	t.Run("every width", b.everyWidth)
+	t.Run("ten tabs", b.tenTabs)
 }
 
 // Green means that nobody has to do anything. The page is not green before the first answer, nor

@@ -92,7 +92,7 @@ func (s *shared[T]) about(ctx context.Context, subject string, age time.Duration
 // questions at a time, among them those of a takeover.
 type pages struct {
 	node        Node
-	streams     chan struct{} // one token per open page
+	streams     chan struct{} // one token per browser: its tabs share a stream
 	state       shared[[]byte]
 	chronicle   shared[document]
 	diagnosis   shared[diagnosis]

@@ -22,10 +22,15 @@ type Browser struct {
 	// Errors are what pages have reported on the console, and Requests the URLs that they have asked for.
 	Errors, Requests []string
 
-	in      *os.File
-	out     *bufio.Reader
+	*pipe
 	session string
-	calls   int
+}
+
+// pipe is the connection to the program, which all tabs share.
+type pipe struct {
+	in    *os.File
+	out   *bufio.Reader
+	calls int
 }
 
 // Start starts a browser that ends with the test. command is [needs.Server], or runs a program in another network.
@@ -53,15 +58,31 @@ func Start(t *testing.T, command func(name string, args ...string) *exec.Cmd) *B
 		receive.Close()
 		must(t, needs.Poll(func() error { return os.RemoveAll(dir) }))
 	})
-	b := &Browser{in: send, out: bufio.NewReader(receive)}
-	target := b.do(t, "Target.createTarget", `{"url": "about:blank"}`)["targetId"]
+	b := &Browser{pipe: &pipe{in: send, out: bufio.NewReader(receive)}}
+	b.attach(t)
+	return b
+}
+
+// NewTab opens another tab, which is closed when the test ends.
+func (b *Browser) NewTab(t *testing.T) *Browser {
+	t.Helper()
+	tab := &Browser{pipe: b.pipe}
+	target := tab.attach(t)
+	t.Cleanup(func() { b.do(t, "Target.closeTarget", fmt.Sprintf(`{"targetId": %q}`, target)) })
+	return tab
+}
+
+// attach gives the browser an empty tab, and returns its id.
+func (b *Browser) attach(t *testing.T) (target any) {
+	t.Helper()
+	target = b.do(t, "Target.createTarget", `{"url": "about:blank"}`)["targetId"]
 	b.session, _ = b.do(t, "Target.attachToTarget", fmt.Sprintf(`{"targetId": %q, "flatten": true}`, target))["sessionId"].(string)
 	for _, domain := range []string{"Log", "Runtime", "Network"} {
 		b.do(t, domain+".enable", "{}")
 	}
 	b.do(t, "Emulation.setFocusEmulationEnabled", `{"enabled": true}`)
 	b.Screen(t, Desk)
-	return b
+	return target
 }
 
 func must(t *testing.T, err error) {

@@ -3,23 +3,25 @@
 import { model, changed, route } from './model.js';
 
 // The host sends its state every few seconds. After this silence, what the page shows is old.
-const silence = 12000, retryAfter = 5000;
+const silence = 12000;
 
+// connect listens to stream.js. Browsers of phones lack shared workers, and keep few tabs awake.
 export function connect() {
-  const source = new EventSource('events');
-  source.onmessage = message => {
-    const state = JSON.parse(message.data);
-    if (model.state && state.version !== model.state.version) return location.reload(); // another release has another page
-    Object.assign(model, { state, heard: Date.now(), lost: false });
+  const script = new URL('stream.js', import.meta.url), tabs = new BroadcastChannel(script);
+  new (window.SharedWorker ?? Worker)(script);
+  tabs.onmessage = ({ data }) => {
+    if (data.text) show(JSON.parse(data.text), data.heard);
+    if (data.lost) model.lost = true;
     changed();
-    loadPast();
-    loadText();
   };
-  source.onerror = () => {
-    model.lost = true;
-    changed();
-    if (source.readyState === EventSource.CLOSED) setTimeout(connect, retryAfter);
-  };
+  tabs.postMessage({ isNew: true });
+}
+
+function show(state, heard) {
+  if (model.state && state.version !== model.state.version) return location.reload(); // another release has another page
+  Object.assign(model, { state, heard, lost: false });
+  loadPast();
+  loadText();
 }
 
 export const isLost = () => model.lost || model.heard > 0 && Date.now() - model.heard > silence;

@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { model, matches } from './model.js';
 import { ago, clock } from './time.js';
-import { card, chips, icon, kindOf, count, serviceLink, shortened } from './parts.js';
+import { card, chips, icon, kindOf, count, notFound, serviceLink, shortened } from './parts.js';
 import { hue } from './lanes.js';
 
 const firstHosts = 100, mostInGrid = 32, mostWithWords = 8;
@@ -25,9 +25,15 @@ function row(host, active) {
     h('td.quiet', { 'data-label': 'Last contact' }, contact(host)));
 }
 
-function table(hosts) {
-  const active = new Map(hosts.map(host => [host.name, []]));
-  for (const s of model.state.services) for (const n of s.nodes) if (n.state === 'active') active.get(n.name)?.push(s.name);
+// duties returns for each host the services for which it is active. Those that the reader searches for come first.
+function duties() {
+  const active = new Map(model.state.hosts.map(host => [host.name, []]));
+  const services = model.state.services.toSorted((a, b) => matches([b.name]) - matches([a.name]));
+  for (const s of services) for (const n of s.nodes) if (n.state === 'active') active.get(n.name)?.push(s.name);
+  return active;
+}
+
+function table(hosts, active) {
   const [shown, more] = shortened('hosts', hosts, firstHosts);
   return h('section.card.hosts', { 'aria-label': 'Hosts' }, h('table',
     h('thead', h('tr', ['Host', 'Status', 'Active for', 'Version', 'Last contact'].map(name => h('th', name)))),
@@ -71,8 +77,9 @@ function grid(hosts) {
 }
 
 export function hosts() {
-  const found = model.state.hosts.filter(host => matches([host.name, host.address, host.version, host.status]));
-  if (found.length === 0) return h('p.card.empty', 'No host has this name, address or version.');
-  const parts = [table(found), found.length > 1 && grid(found)];
+  const active = duties();
+  const found = model.state.hosts.filter(host => matches([host.name, host.address, host.version, host.status, ...active.get(host.name)]));
+  if (found.length === 0) return notFound('host');
+  const parts = [table(found, active), found.length > 1 && grid(found)];
   return found.length > mostWithWords ? parts.reverse() : parts; // below a long table, nobody would find the grid
 }

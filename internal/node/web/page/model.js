@@ -17,8 +17,9 @@ export const model = {
 export const changes = new EventTarget();
 export const changed = () => changes.dispatchEvent(new Event('change'));
 
-// matches reports whether one of some names has what the reader searches for.
-export const matches = names => !model.search || names.some(name => name?.toLowerCase().includes(model.search));
+// matches reports whether one of some names has what the reader searches for. A name also matches with a domain behind it.
+export const matches = names => !model.search ||
+  names.some(name => name && (name.toLowerCase().includes(model.search) || model.search.startsWith(name.toLowerCase() + '.')));
 
 // isOutside reports whether the host takes no part in the cluster. Then it does not know which services work.
 export const isOutside = () => model.state.problems.some(p => p.problem === 'outside' && p.host === model.state.host);

@@ -49,18 +49,19 @@ addEventListener('click', event => {
 function search(text) {
   find('#search').value = text;
   model.search = text.trim().toLowerCase();
+  model.filter = ''; // it would hide what was found
   changed();
 }
 
 find('#search').addEventListener('input', event => {
-  if (['service', 'records'].includes(route().view)) location.hash = '';
+  if (route().view === 'service') location.hash = '';
   search(event.target.value);
 });
 
 addEventListener('keydown', event => {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.key === 'Escape') {
-    if (!model.search) location.hash = '';
+    if (!model.search && !model.filter) location.hash = '';
     search('');
     find('main').focus({ preventScroll: true });
   } else if (event.target === find('#search')) {

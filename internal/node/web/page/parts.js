@@ -55,7 +55,7 @@ export const kindOf = state => kinds[state] || 'failed';
 
 // chips shows things with a name and a state: {name, kind, state, title}. Of too many, it keeps the faults and counts the rest.
 export function chips(all, most) {
-  const chip = c => h(`li.chip.${c.kind}`, { title: c.title }, icon(c.kind), h('b', c.name), ' ', h('span', c.state));
+  const chip = c => h(`li.chip.${c.kind}`, { title: c.title, 'data-state': c.state }, icon(c.kind), h('b', c.name), ' ', h('span', c.state));
   if (all.length <= most) return h('ul.chips', all.map(chip));
   const few = all.filter(c => c.kind === 'active').length < most - 1;
   const rank = c => c.kind === 'active' ? (few ? 0 : 3) : c.kind === 'idle' ? (c.state === 'standby' ? 3 : 2) : 1;
@@ -70,6 +70,9 @@ export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
 export const serviceLink = name => h('a.name', { href: '#' + encodeURIComponent(name) }, name);
 
 export const card = (kind, title, aside, ...content) => h(`section.card.${kind}`, h('div.head', h('h2', title), aside), content);
+
+// notFound says that the open view lacks what the reader searches for, and leads to the view that has all names.
+export const notFound = what => h('p.card.empty', `No ${what} has this name or address. `, h('a', { href: '#/records' }, 'Look in Records'));
 
 // copy is a button that copies a text.
 export const copy = (text, ...label) => h('button.copy', { 'data-copy': text, title: 'Copy' },

@@ -3,7 +3,7 @@
 import { h } from './dom.js';
 import { model, matches } from './model.js';
 import { clock, length, now } from './time.js';
-import { chips, kindOf, levelIcon, byLevel, serviceLink, shortened, stateCell, states } from './parts.js';
+import { chips, kindOf, levelIcon, byLevel, notFound, serviceLink, shortened, stateCell, states } from './parts.js';
 import { track } from './lanes.js';
 import { listenerRow, listenerNames } from './listeners.js';
 
@@ -104,7 +104,7 @@ export function table(services, listeners, whole = false) {
 // overview is the table of all that the reader searches for.
 export function overview() {
   const { services, listeners, omitted } = model.state;
-  const found = [services.filter(s => matches([s.name, ...s.addresses, ...s.nodes.map(n => n.name)])), listeners.filter(l => matches(listenerNames(l)))];
-  if (found.flat().length === 0) return h('p.card.empty', model.search ? 'No service has this name, host or address.' : 'No host has a service or a listener yet.');
+  const found = [services.filter(s => matches([s.name, ...s.addresses, ...s.nodes.map(n => n.name), ...s.ignored || []])), listeners.filter(l => matches(listenerNames(l)))];
+  if (found.flat().length === 0) return model.search ? notFound('service') : h('p.card.empty', 'No host has a service or a listener yet.');
   return [table(...found), omitted > 0 && h('p.quiet', `And ${omitted} more, which you find in `, h('a', { href: '#/records' }, 'Records'))];
 }

@@ -1,7 +1,7 @@
 // The views of the page: which parts each of them has.
 
 import { h } from './dom.js';
-import { model, route, isOutside } from './model.js';
+import { model, matches, route, isOutside } from './model.js';
 import { textPath } from './feed.js';
 import { card, copy, word } from './parts.js';
 import { overview, table } from './services.js';
@@ -10,10 +10,19 @@ import { database } from './database.js';
 import { latest, list, outages } from './outages.js';
 import { hosts } from './hosts.js';
 
-// printed shows what a command prints.
-function printed(kind, title, command) {
-  const text = model.texts.get(textPath(route())) || 'Asking all hosts …';
-  return card(kind, title, copy(command, h('code', command)), h('pre', { tabindex: 0 }, text.trimEnd().split('\n').map(line => h('div', line))));
+// printed shows what a command prints. draw gets its lines.
+function printed(kind, title, command, draw = lines => lines.map(line => h('div', line))) {
+  const text = model.texts.get(textPath(route()));
+  return card(kind, title, copy(command, h('code', command)), h('pre', { tabindex: 0 }, text ? draw(text.trimEnd().split('\n')) : 'Asking all hosts …'));
+}
+
+// recordLines returns those that the reader searches for. The names are the last column, and a phone puts them first.
+function recordLines([head, ruler, ...lines]) {
+  if (!ruler) return head;
+  const names = ruler.lastIndexOf(' ') + 1;
+  const found = lines.filter(line => matches([line, line.slice(names).split(' ')[0]]));
+  if (found.length === 0) return 'No record has this name or address.';
+  return [h('div.heading', head), h('div.heading', ruler), found.map(line => h('div.record', h('span', line.slice(0, names)), h('span', line.slice(names))))];
 }
 
 function services() {
@@ -35,7 +44,7 @@ function service() {
     incidents.length > 0 && card('list', 'What happened', null, list(incidents))];
 }
 
-export const views = { services, service, hosts, outages, records: () => printed('records', 'All records', 'mrkmctl list') };
+export const views = { services, service, hosts, outages, records: () => printed('records', model.search ? 'Records' : 'All records', 'mrkmctl list', recordLines) };
 
 // tabs are the views in the order of their keys, 1 to 4.
 export const tabs = ['services', 'hosts', 'outages', 'records'];
