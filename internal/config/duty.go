@@ -201,6 +201,12 @@ func (c *Config) HasFence() bool {
 	return slices.ContainsFunc(c.Duties, func(d Duty) bool { return d.Fence })
 }
 
+// OnlyMovesVIPs reports whether a takeover runs nothing that expects a healthy host, or that a better host would have to wait for.
+func (d *Duty) OnlyMovesVIPs() bool {
+	hasHooks := len(d.OnActivate)+len(d.OnInactivate)+len(d.OnFault)+len(d.Verify) > 0
+	return len(d.VIPs) > 0 && !hasHooks && len(d.Units) == 0 && !d.Exclusive && d.Database == nil && !d.Cloud.IsSet()
+}
+
 func (a *aliasEntry) hasNoDuty() bool { return a.duty.Name == "" }
 
 func (a *aliasEntry) confirmsAsUsual() bool {

@@ -74,3 +74,44 @@ func TestServerLeftAtLoopback(t *testing.T) {
 	l.standby.prints(t, client, "served")
 	l.standby.prints(t, "mrkmctl status", "app works")
 }
+
+// TestEndOfServerIsAnEvent: the regular checks are five minutes apart, so only the end of nginx can move the address. A restart
+// leaves it, also one that outlasts confirm-after. The service with a hook waits for its regular check.
+func TestEndOfServerIsAnEvent(t *testing.T) {
+	parallel(t)
+	l := newUnitLab(t)
+	watched := func(h *dataHost) {
+		t.Helper()
+		h.prints(t, `grep "watching the process.* pid=$(cat /run/nginx.pid) " /var/log/murakumo/log`, "unit=nginx.service")
+	}
+	for _, h := range []*dataHost{l.active, l.standby} {
+		write(t, h.Path("/etc/nginx/conf.d/app.conf"), "server { listen 8080; return 200 $hostname; }\n", 0o644)
+		write(t, h.Path("/etc/systemd/system/nginx.service.d/note.conf"), "[Service]\nExecStartPre=/bin/sleep 1\n", 0o644)
+		write(t, h.Path("/etc/murakumo.yml"), `auth-key: /etc/murakumo.key
+host: `+h.addr+`
+initial-nodes: `+l.active.addr+`
+log-path: /var/log/murakumo/log
+log-level: debug
+alias:
+  - {name: app, vip: `+vip+`/24, check: tcp_check 8080, interval: 300}
+  - {name: hooked, vip: 10.0.0.101/24, check: tcp_check 8080, interval: 300, on-activate: /bin/true}
+`, 0o600)
+		h.shell(t, "systemctl daemon-reload && systemctl start nginx && systemctl start murakumo")
+		watched(h)
+		l.serves(t)
+	}
+	l.active.prints(t, "mrkmctl status", "to "+l.standby.Name)
+
+	l.active.shell(t, "systemctl restart nginx")
+	watched(l.active)
+	l.active.shell(t, "! grep 'checking at once' /var/log/murakumo/log")
+	l.serves(t)
+
+	l.active.shell(t, "kill -KILL $(cat /run/nginx.pid)")
+	l.swap()
+	l.serves(t)
+	l.standby.shell(t, "! grep 'hooked: unhealthy' /var/log/murakumo/log")
+
+	l.active.shell(t, "systemctl stop nginx")
+	l.active.prints(t, "cat /var/log/murakumo/log", "app: unhealthy")
+}

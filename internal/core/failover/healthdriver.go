@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/wake"
 )
 
 // Shell is what HealthDriver and RoundDriver need to carry out effects.
@@ -60,6 +61,7 @@ type HealthDriver struct {
 	Shell
 
 	changes chan healthChange
+	urged   wake.Signal
 	done    chan struct{}
 }
 
@@ -72,6 +74,7 @@ type healthChange struct {
 // NewHealthDriver returns a driver with these exported fields. Run starts it.
 func NewHealthDriver(d HealthDriver) *HealthDriver {
 	d.changes = make(chan healthChange)
+	d.urged = wake.New()
 	d.done = make(chan struct{})
 	return &d
 }
@@ -90,6 +93,10 @@ func (d *HealthDriver) Change(rule HealthRule, check func(context.Context) error
 	case <-d.done:
 	}
 }
+
+// CheckNow starts the next check at once, or after the one that runs. It does nothing once a check
+// has failed, so the rule alone says how long a fault may last. It never blocks.
+func (d *HealthDriver) CheckNow() { d.urged.Set() }
 
 // grace is how much longer than its timeout a check may take, so that it can return what it was
 // doing.
@@ -218,14 +225,14 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 		// when the result comes.
 		var result <-chan error
 		var limit, start <-chan time.Time
-		var ending <-chan struct{}
+		var ending, urged <-chan struct{}
 		switch {
 		case running != nil:
 			result, limit = running.result, running.limit.C
 		case hanging != nil && hanging.ending.Err() == nil:
 			ending = hanging.ending.Done()
 		default:
-			start = next.C
+			start, urged = next.C, d.urged
 		}
 		select {
 		case <-ctx.Done():
@@ -242,6 +249,11 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 			hanging.end()
 			use(overdue(fmt.Sprintf("no result within %v", hanging.timeout)))
 		case <-ending:
+		case <-urged:
+			if state.Health == Healthy && state.Against == 0 {
+				due = time.Now()
+				next.Reset(0)
+			}
 		case <-start:
 			if due = due.Add(rule.Interval); time.Since(due) > 0 {
 				// Checks took longer than that, or the host was suspended. Missed ones are not

@@ -473,3 +473,37 @@ func TestStarts(t *testing.T) {
 		}
 	})
 }
+
+// TestCheckNow: a failure counts from the call, and further calls do not shorten the time that the rule gives it.
+func TestCheckNow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r recorder
+		var broken atomic.Bool
+		d := NewHealthDriver(HealthDriver{
+			Name: "web", Addr: func() netip.Addr { return self },
+			Rule: HealthRule{Interval: time.Minute, Timeout: time.Second, Confirm: time.Second, Rise: 2, Fall: 2},
+			Check: func(context.Context) error {
+				if broken.Load() {
+					return errors.New("connection refused")
+				}
+				return nil
+			},
+			Publish: func(Health) {}, Shell: r.shell(),
+		})
+		defer start(t, d)()
+		synctest.Wait()
+		broken.Store(true)
+		for range 10 {
+			d.CheckNow()
+			synctest.Wait()
+			if got := r.acts(); len(got) > 0 {
+				t.Fatalf("before confirm-after is over: %+v", got)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		synctest.Wait()
+		if got := r.acts(); len(got) != 1 || got[0].Status != "unhealthy" {
+			t.Errorf("after confirm-after: %+v", got)
+		}
+	})
+}

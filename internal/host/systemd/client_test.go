@@ -55,6 +55,7 @@ var unitFiles = map[string]string{
 	"umbrella.service":     oneshot + "ExecStart=/bin/true\n[Unit]\nWants=part.service",
 	"part.service":         oneshot + "ExecStart=/bin/true\nExecStop=/bin/false\n[Unit]\nPartOf=umbrella.service\nBefore=umbrella.service",
 	"user.service":         sleeps + "WorkingDirectory=/srv/my-data",
+	"lingers.service":      sleeps + "Restart=always\nRestartSec=1h\nExecStopPost=/bin/sh -c 'while test -e /run/linger; do sleep 0.05; done'",
 	"held.service":         sleeps,
 	"holder.service":       oneshot + "ExecStart=/bin/true\nExecStop=" + waitsForGo + "TimeoutStopSec=1h\n[Unit]\nAfter=held.service",
 	`srv-my\x2ddata.mount`: "What=tmpfs\nWhere=/srv/my-data\nType=tmpfs",
@@ -153,6 +154,23 @@ func TestRealSystemd(t *testing.T) {
 			}
 			return nil
 		}), "")
+	})
+	t.Run("a restart differs from an end", func(t *testing.T) {
+		for script, want := range map[string]bool{
+			"systemctl restart lingers":                               true,
+			"touch /run/linger; systemctl restart --no-block lingers": true,
+			"touch /run/linger; systemctl stop --no-block lingers":    false,
+			"systemctl stop lingers":                                  false,
+			"systemctl kill --signal=KILL lingers":                    false,
+		} {
+			run(t, "systemctl start lingers")
+			ran := Now()
+			run(t, script)
+			if got, err := IsRestarted(t.Context(), "lingers.service", ran); got != want || err != nil {
+				t.Errorf("%s: %t, %v", script, got, err)
+			}
+			run(t, "rm -f /run/linger; systemctl stop lingers; systemctl reset-failed")
+		}
 	})
 	t.Run("nothing needs it", func(t *testing.T) {
 		run(t, "systemctl start unneeded")

@@ -1,4 +1,4 @@
-// Package ports finds out which program has a port, so that an error can name it.
+// Package ports finds out which program has a port, so that an error can name it, and waits for its end.
 package ports
 
 import (

@@ -22,6 +22,9 @@ func (s Server) Accepts(to netip.AddrPort) bool {
 	return s.At.Port() == to.Port() && Covers(s.At.Addr(), to.Addr())
 }
 
+// file returns the name of the socket among the open files of a process.
+func (s Server) file() string { return "socket:[" + s.Inode + "]" }
+
 // Servers returns those of this host.
 func Servers() (all []Server) {
 	for _, l := range sockets("tcp") {
@@ -37,9 +40,12 @@ func Servers() (all []Server) {
 // Processes returns a process for each server, as far as this one may see them. It reads the open
 // files of this machine until it has all, or ctx is done.
 func Processes(ctx context.Context, servers []Server) map[Server]int {
+	if len(servers) == 0 {
+		return nil
+	}
 	missing, found := map[string]Server{}, map[Server]int{}
 	for _, s := range servers {
-		missing["socket:["+s.Inode+"]"] = s
+		missing[s.file()] = s
 	}
 	for pid, file := range openFiles(slices.Backward) { // a new socket mostly has a new process
 		if len(missing) == 0 || ctx.Err() != nil {
@@ -58,10 +64,21 @@ func Processes(ctx context.Context, servers []Server) map[Server]int {
 func openFiles(order func(pids []int) iter.Seq2[int, int]) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		for _, pid := range order(numbersIn("/proc")) {
-			for _, fd := range numbersIn(fmt.Sprintf("/proc/%d/fd", pid)) {
-				if file, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd)); err == nil && !yield(pid, file) {
+			for file := range filesOf(pid) {
+				if !yield(pid, file) {
 					return
 				}
+			}
+		}
+	}
+}
+
+// filesOf yields the open files of a process.
+func filesOf(pid int) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, fd := range numbersIn(fmt.Sprintf("/proc/%d/fd", pid)) {
+			if file, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd)); err == nil && !yield(file) {
+				return
 			}
 		}
 	}

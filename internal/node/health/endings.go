@@ -81,6 +81,7 @@ func (c *Checks) checkedPorts(cfg *config.Config) (checked map[uint16]bool, refu
 }
 
 func (c *Checks) findUnits(ctx context.Context, servers []ports.Server) owners {
+	c.NewServer.Set() // also a process that goes on can leave its port to another one
 	units := owners{}
 	for s, pid := range ports.Processes(ctx, servers) {
 		units[s] = systemd.UnitOf(pid)

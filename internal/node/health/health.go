@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,8 @@ type Options struct {
 	Starts failover.Starts
 	// Turned is set when a check begins or ceases to pass, or to find its port closed.
 	Turned wake.Signal
+	// NewServer is set when the port of a check may have a process that [Checks.WatchServers] does not know.
+	NewServer wake.Signal
 	// Dropped takes a name whose check has failed, and is gone, with its last error if that is known. No transition ends that failure.
 	Dropped func(name, failure string)
 }
@@ -44,6 +47,8 @@ type Checks struct {
 	task.Group[*healthCheck]
 	users   portUsers
 	endings atomic.Pointer[endings]
+	// askingSystemd lets one systemctl run at a time when hundreds of servers end.
+	askingSystemd sync.Mutex
 	// droppedAtStart has the names for Dropped whose check failed in the last run.
 	droppedAtStart []string
 }
@@ -57,6 +62,8 @@ type healthCheck struct {
 	failed       atomic.Pointer[failedAt]  // the error of the last one, if it has an address
 	isUnhealthy  atomic.Bool
 	isUnverified atomic.Bool // the last one could not verify a certificate
+	// isServerKnown reports that the check has set NewServer since its last failure, the end of its server, or a reload.
+	isServerKnown atomic.Bool
 }
 
 // Run runs the checks until ctx is done.
@@ -82,6 +89,7 @@ func (c *Checks) Apply(cfg *config.Config, kept state.Kept) {
 			c.add(next, kept.HealthOf(next.Name))
 			continue
 		}
+		h.isServerKnown.Store(false)
 		switch was := h.cfg.Swap(&next); {
 		case !sameProbe(*was, next): // the driver keeps a probe that tests the same
 			h.Change(next.Rule, c.probe(h, next))

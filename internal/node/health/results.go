@@ -48,6 +48,9 @@ func (c *Checks) probe(h *healthCheck, cfg config.HealthCheck) check.Probe {
 		if result.Succeeded() != passedBefore || failed.closedPort() != closedBefore {
 			c.Turned.Set()
 		}
+		if wasKnown := h.isServerKnown.Swap(result.Succeeded()); result.Succeeded() && !wasKnown {
+			c.NewServer.Set()
+		}
 		if errors.Is(err, check.ErrUnknown) {
 			return failover.Unknown{Err: err, Unverified: h.isUnverified.Load()}
 		}
