@@ -148,11 +148,10 @@ bench:
 bench-dns:
 	$(GO) test -run '^$$' -bench '^Benchmark(Simple|Count|Ask|Change|Compose|Forward|Cached)' -benchmem -count 5 ./internal/serve/dns/...
 
-# How long clients wait after a fault, compared with keepalived, which has to be installed (root).
-# About 20 minutes.
+# How long clients wait after a fault, compared with keepalived (root). About 8 minutes.
 .PHONY: bench-failover
 bench-failover: build
-	$(GO) run ./test/failover
+	test/sandbox/run go run ./test/failover
 
 # What up to 1,000 aliases cost and how fast they move, compared with keepalived (root). About 12 minutes.
 .PHONY: bench-many

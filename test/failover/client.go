@@ -2,139 +2,116 @@ package main
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"os"
 	"os/signal"
-	"slices"
-	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
+// This file has the programs that run inside the namespaces: the service, its check, and the client.
+
 const (
-	port     = ":8080"
-	openPort = ":8081" // of the service, for connections that stay open
+	port     = "8080"
+	greeting = "hello"
+	// changeGreeting makes the check of a service wrong, or right again. Clients take any greeting.
+	changeGreeting = syscall.SIGUSR1
+
+	// nobody is the host of an attempt that got no answer within patience.
+	nobody   = "nobody"
+	patience = 200 * time.Millisecond
 )
 
-// serve is the service: it greets each client.
-func serve() {
-	go keepOpen()
-	l, err := net.Listen("tcp", port)
-	for err == nil {
-		var c net.Conn
-		if c, err = l.Accept(); err == nil {
-			io.WriteString(c, "hello\n")
-			c.Close()
+// serve greets each client with the name of its host, and then echoes.
+func serve(host string) {
+	var isChanged atomic.Bool
+	changes := make(chan os.Signal, 1)
+	signal.Notify(changes, changeGreeting)
+	go func() {
+		for range changes {
+			isChanged.Store(!isChanged.Load())
 		}
+	}()
+	l, err := net.Listen("tcp", ":"+port)
+	if err != nil {
+		log.Fatal(err)
 	}
-	fmt.Fprintln(os.Stderr, err)
-	os.Exit(1)
-}
-
-// keepOpen greets each client and never closes the connection.
-func keepOpen() {
-	l, err := net.Listen("tcp", openPort)
-	for err == nil {
-		var c net.Conn
-		if c, err = l.Accept(); err == nil {
-			io.WriteString(c, "hello\n")
+	for {
+		c, err := l.Accept()
+		if err != nil {
+			log.Fatal(err)
+		}
+		go func() {
 			defer c.Close()
-		}
+			word := greeting
+			if isChanged.Load() {
+				word = "welcome"
+			}
+			fmt.Fprintln(c, word, host)
+			io.CopyN(c, c, 1)
+		}()
 	}
-	fmt.Fprintln(os.Stderr, err)
-	os.Exit(1)
 }
 
-// wait opens a connection to the virtual IP, on which it sends nothing, and prints when that ends.
-func wait() {
-	c, err := net.Dial("tcp", vip+openPort)
-	if err == nil {
-		defer c.Close()
-		_, err = io.Copy(io.Discard, c)
-	}
-	fmt.Println(time.Now().UnixNano(), errors.Is(err, syscall.ECONNRESET))
-}
-
-// check ends with the status of the local service.
+// check ends with the status of the local service. The time limit is up to the daemon that runs it.
 func check() {
-	if ask("127.0.0.1", 50*time.Millisecond) != nil {
+	if _, line := connect("127.0.0.1", time.Minute); !strings.HasPrefix(line, greeting) {
 		os.Exit(1)
 	}
-	os.Exit(0)
 }
 
-func ask(ip string, timeout time.Duration) error {
-	c, err := net.DialTimeout("tcp", ip+port, timeout)
+// connect returns a connection with its greeting, or nil.
+func connect(ip string, timeout time.Duration) (net.Conn, string) {
+	deadline := time.Now().Add(timeout)
+	c, err := net.DialTimeout("tcp", net.JoinHostPort(ip, port), timeout)
 	if err != nil {
-		return err
+		return nil, ""
 	}
-	defer c.Close()
-	c.SetDeadline(time.Now().Add(timeout))
-	_, err = bufio.NewReader(c).ReadString('\n')
-	return err
+	c.(*net.TCPConn).SetLinger(0) // or thousands of closed connections stay in the kernel
+	c.SetDeadline(deadline)
+	line, err := bufio.NewReaderSize(c, 64).ReadString('\n')
+	if err != nil {
+		c.Close()
+		return nil, ""
+	}
+	return c, line
 }
 
-// attempt is one connection of a client.
-type attempt struct {
-	start time.Time
-	ok    bool
-}
-
-// poll connects to a virtual IP every 10 ms until a signal comes. No attempt waits for
-// an earlier one, so an outage is measured to 10 ms and not to a timeout.
-func poll(ip string) {
-	end := make(chan os.Signal, 1)
-	signal.Notify(end, syscall.SIGTERM)
-	var mu sync.Mutex
+// poll connects to the virtual IP every 10 ms until its input ends, and prints the start and the host of each
+// attempt. No attempt waits for an earlier one, so an outage is measured to 10 ms and not to a timeout.
+// One connection stays open and idle all the time. The exit status is 0 if that still works at the end.
+func poll() {
+	var open net.Conn
+	for ; open == nil; time.Sleep(100 * time.Millisecond) {
+		open, _ = connect(vip, patience)
+	}
+	open.(*net.TCPConn).SetKeepAlive(false)
+	var isOver atomic.Bool
+	go func() {
+		io.Copy(io.Discard, os.Stdin)
+		isOver.Store(true)
+	}()
 	var attempts sync.WaitGroup
-	for tick := time.Tick(10 * time.Millisecond); ; {
-		select {
-		case <-end:
-			attempts.Wait()
-			os.Exit(0)
-		case <-tick:
-			attempts.Go(func() {
-				start := time.Now()
-				err := ask(ip, 200*time.Millisecond)
-				mu.Lock()
-				defer mu.Unlock()
-				fmt.Println(start.UnixNano(), err == nil)
-			})
-		}
+	for tick := time.Tick(10 * time.Millisecond); !isOver.Load(); <-tick {
+		attempts.Go(func() {
+			start, host := time.Now(), nobody
+			if c, line := connect(vip, patience); c != nil {
+				c.Close()
+				host = strings.Fields(line)[1]
+			}
+			fmt.Println(start.UnixNano(), host)
+		})
 	}
-}
-
-// readAttempts returns what poll prints, in the order of their starts.
-func readAttempts(r io.Reader) ([]attempt, error) {
-	var all []attempt
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		at, ok, _ := strings.Cut(lines.Text(), " ")
-		ns, err := strconv.ParseInt(at, 10, 64)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, attempt{time.Unix(0, ns), ok == "true"})
+	attempts.Wait()
+	open.SetDeadline(time.Now().Add(time.Second))
+	io.WriteString(open, "?") // if that fails, so does Read
+	if _, err := open.Read(make([]byte, 1)); err != nil {
+		os.Exit(1)
 	}
-	if len(all) == 0 {
-		return nil, errors.New("the client made no attempt")
-	}
-	slices.SortFunc(all, func(a, b attempt) int { return a.start.Compare(b.start) })
-	return all, lines.Err()
-}
-
-// outage returns how long new connections failed after a time.
-func outage(all []attempt, from time.Time) time.Duration {
-	var sum time.Duration
-	for i, a := range all[:len(all)-1] {
-		if !a.ok && !a.start.Before(from) {
-			sum += all[i+1].start.Sub(a.start)
-		}
-	}
-	return sum
 }

@@ -1,205 +1,114 @@
-// Command failover measures how long clients get no answer from a virtual IP after a
-// fault, with Murakumo and keepalived in turns. Two hosts and a client are network
-// namespaces on a bridge (root).
+// Command failover measures what clients of a virtual IP get in 13 ordinary faults, with Murakumo and with
+// keepalived, and prints the table of docs/performance.md. Each trial has two hosts, a client and a switch in
+// network namespaces of its own. Trials mostly wait, so many run at once.
 //
 //	make bench-failover
-//	go run ./test/failover -trials 10 -fault 'host|stop' murakumo keepalived
+//	test/sandbox/run go run ./test/failover -rounds 1 -fault 'power|stop' -logs bin/logs murakumo murakumo-fast
 package main
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"log"
+	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
-	"syscall"
+	"sync"
 	"time"
 
+	"murakumo/internal/testkit/needs"
 	"murakumo/test/lab"
 )
 
-func main() {
-	if len(os.Args) > 1 {
-		switch os.Args[1] { // inside a namespace
-		case "serve":
-			serve()
-		case "check":
-			check()
-		case "poll":
-			poll(os.Args[2])
-		case "wait":
-			wait()
-			return
-		}
-	}
-	trials := flag.Int("trials", 3, "how often to repeat each fault")
-	only := flag.String("fault", "", "run only the faults that match this regular expression")
-	flag.StringVar(&murakumo, "murakumo", "bin/murakumo", "the program")
-	keep := flag.Bool("logs", false, "print the logs of the programs")
-	flag.Parse()
-	names := flag.Args()
-	if len(names) == 0 {
-		names = []string{"keepalived", "murakumo", "murakumo-fast"}
-	}
-	filter := regexp.MustCompile(*only)
-
-	table := "| fault | " + strings.Join(names, " | ") + " |\n|" + strings.Repeat(" --- |", len(names)+1) + "\n"
-	for _, f := range faults {
-		if !filter.MatchString(f.title) {
-			continue
-		}
-		table += "| " + f.title
-		for _, name := range names {
-			table += " | " + f.repeat(name, *trials, *keep)
-		}
-		table += " |\n"
-	}
-	fmt.Print(table)
-}
-
-// repeat runs trials and returns the medians.
-func (f fault) repeat(contender string, trials int, logs bool) string {
-	if f.hangs && contender == "keepalived" {
-		return "–" // it does not wait for its scripts
-	}
-	var times []time.Duration
-	var moves []int
-	for range trials {
-		without, n, log := f.trial(contenders[contender])
-		if logs {
-			fmt.Fprint(os.Stderr, log)
-		}
-		fmt.Fprintf(os.Stderr, "%s, %s: %.3f s, moves: %d\n", f.title, contender, without.Seconds(), n)
-		times, moves = append(times, without), append(moves, n)
-	}
-	slices.Sort(times)
-	slices.Sort(moves)
-	text := fmt.Sprintf("%.2f s", times[trials/2].Seconds())
-	if times[trials/2] == never {
-		text = "never"
-	}
-	if f.moves {
-		text += fmt.Sprintf(", moves: %d", moves[trials/2])
-	}
-	return text
-}
-
-// trial causes the fault in a new lab.
-func (f fault) trial(c contender) (without time.Duration, moves int, log string) {
-	log = lab.Use(func(l *lab.Lab) {
-		s := &site{Lab: l, fault: f, contender: c}
-		s.build()
-		without, moves = s.trial()
-	})
-	return without, moves, log
-}
-
-// fault is something that happens to the active host.
-type fault struct {
-	title string
-	// run causes it and returns the time from which to measure.
-	run   func(l *site, active *host) time.Time
-	watch time.Duration // how long to measure
-	both  bool          // measure how long both hosts hold the address
-	moves bool          // show how often it moved
-	hangs bool          // the hook of the other host hangs
-	// networks adds a second network with a virtual IP of its own.
-	networks bool
-	program  bool   // a program checks the service
-	polls    string // the virtual IP that the client polls, "" for the first one
-	// open measures how long an open connection lasts, from the fault, or from when the address has moved.
-	open opening
-}
-
-// opening is from when to measure how long an open connection lasts.
-type opening int
-
-const (
-	notOpen opening = iota
-	sinceFault
-	sinceMove
+var (
+	murakumo    = flag.String("murakumo", "bin/murakumo", "the program")
+	rounds      = flag.Int("rounds", 3, "how often each host is the holder in a fault that lasts")
+	quickRounds = flag.Int("quick-rounds", 11, "the same for the faults that are over in seconds, or random")
+	only        = flag.String("fault", "", "run only the faults whose title matches this regular expression")
+	atOnce      = flag.Int("at-once", 22, "how many trials run at the same time")
+	logs        = flag.String("logs", "", "a folder for the log of each trial")
 )
 
-var faults = []fault{
-	{title: "the host dies", watch: 6 * time.Second, run: func(l *site, active *host) time.Time {
-		start := time.Now()
-		active.Unplug()
-		active.Kill()
-		return start
-	}},
-	{title: "the service dies", watch: 5 * time.Second, run: func(_ *site, active *host) time.Time {
-		active.service.Kill()
-		return time.Now()
-	}},
-	{title: "the service dies, a program checks it", watch: 5 * time.Second, program: true, run: func(_ *site, active *host) time.Time {
-		active.service.Kill()
-		return time.Now()
-	}},
-	{title: "planned stop", watch: 3 * time.Second, run: stop},
-	{title: "planned stop: an open connection ends", watch: 3 * time.Second, open: sinceFault, run: stop},
-	{title: "the service hangs: an open connection ends after the address has moved", watch: 5 * time.Second, program: true, open: sinceMove, run: func(_ *site, active *host) time.Time {
-		active.service.Signal(syscall.SIGSTOP)
-		return time.Now()
-	}},
-	{title: "the first of two networks is cut", watch: 7 * time.Second, networks: true, run: func(l *site, active *host) time.Time {
-		start := time.Now()
-		active.Unplug()
-		return start
-	}},
-	{title: "the second of two networks is cut", watch: 7 * time.Second, networks: true, polls: secondVIP, run: func(l *site, active *host) time.Time {
-		start := time.Now()
-		l.Switch.IP("link", "set", active.Name+"-2", "down")
-		return start
-	}},
-	{title: "a partition ends: no answer", watch: 10 * time.Second, run: partition},
-	{title: "a partition ends: both hosts hold the address", watch: 4 * time.Second, both: true, run: partition},
-	{title: "the service fails and recovers every 3 s, for 60 s", watch: 5 * time.Second, moves: true, run: func(_ *site, active *host) time.Time {
-		start := time.Now()
-		for range 10 {
-			active.service.Kill()
-			time.Sleep(3 * time.Second)
-			active.serve()
-			time.Sleep(3 * time.Second)
-		}
-		return start
-	}},
-	{title: "the service fails for 2 s, and the hook of the other host hangs", watch: 12 * time.Second, hangs: true, run: func(_ *site, active *host) time.Time {
-		start := time.Now()
-		active.service.Kill()
-		time.Sleep(2 * time.Second)
-		active.serve()
-		return start
-	}},
-	{title: "the address is deleted by hand", watch: 3 * time.Second, run: func(l *site, active *host) time.Time {
-		start := time.Now()
-		active.IP("address", "del", active.prefix(), "dev", "eth0") // flush would remove it twice
-		return start
-	}},
-	{title: "all hosts lose power and start again", watch: 8 * time.Second, run: func(l *site, _ *host) time.Time {
-		for _, h := range l.hosts {
-			h.Kill()
-			h.IP("address", "flush", "dev", "eth0", "to", vip)
-		}
-		start := time.Now()
-		for _, h := range l.hosts {
-			h.serve()
-			h.start()
-		}
-		return start
-	}},
+func main() {
+	flag.Parse()
+	switch flag.Arg(0) { // inside a namespace
+	case "serve":
+		serve(flag.Arg(1))
+	case "check":
+		check()
+	case "poll":
+		poll()
+	default:
+		compare(flag.Args())
+	}
 }
 
-func stop(_ *site, active *host) time.Time {
-	active.agent.Signal(syscall.SIGTERM)
-	return time.Now()
+// compare runs the trials of some contenders, and prints their table.
+func compare(names []string) {
+	if !needs.InSandbox() {
+		log.Fatal("start this with test/sandbox/run: the sandbox has keepalived, and removes all trials if one fails")
+	}
+	if len(names) == 0 {
+		names = []string{"keepalived", "murakumo"}
+	}
+	for _, name := range names {
+		if contenders[name] == nil {
+			log.Fatalf("%s is not keepalived, murakumo or murakumo-fast", name)
+		}
+	}
+	if min(*rounds, *quickRounds, *atOnce) < 1 {
+		log.Fatal("-rounds, -quick-rounds and -at-once are at least 1")
+	}
+	filter := regexp.MustCompile(*only)
+	chosen := slices.DeleteFunc(faults, func(f *fault) bool { return !filter.MatchString(f.title) })
+	trials := plan(chosen, names)
+	runAll(trials)
+	fmt.Print(table(chosen, names, trials))
 }
 
-// partition separates the hosts for 6 s. The client reaches both.
-func partition(l *site, _ *host) time.Time {
-	l.isolate("on")
-	time.Sleep(6 * time.Second)
-	start := time.Now()
-	l.isolate("off")
-	return start
+// plan returns the trials, the longest first. Otherwise their order is random, so all contenders get the same machine.
+func plan(faults []*fault, names []string) (all []*trial) {
+	for _, f := range faults {
+		n := *rounds
+		if f.lasts == 0 || f.isRandom {
+			n = *quickRounds
+		}
+		for round := range n {
+			// Checks and heartbeats come each second. Faults at even steps within it give a stable median sooner than random ones.
+			phase := time.Second * time.Duration(2*round+1) / time.Duration(2*n)
+			for _, name := range names {
+				for holder := range hostNames {
+					all = append(all, &trial{fault: f, contender: name, holder: holder, phase: phase})
+				}
+			}
+		}
+	}
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	slices.SortStableFunc(all, func(a, b *trial) int { return cmp.Compare(b.fault.lasts, a.fault.lasts) })
+	return all
+}
+
+// startGap spreads the building of labs, and with it the faults, so that they do not compete for the CPUs.
+const startGap = 400 * time.Millisecond
+
+func runAll(trials []*trial) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, *atOnce)
+	for i, t := range trials {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			output := lab.Use(t.run)
+			log.Printf("%d/%d: %s", i+1, len(trials), t)
+			if *logs != "" {
+				lab.Must(os.MkdirAll(*logs, 0o755))
+				lab.Must(os.WriteFile(filepath.Join(*logs, fmt.Sprint(i+1)), fmt.Appendf(nil, "%s\n%s%s", t, t.timeline, output), 0o644))
+			}
+		})
+		time.Sleep(startGap)
+	}
+	running.Wait()
 }

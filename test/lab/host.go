@@ -25,14 +25,6 @@ type Host struct {
 // IP runs the command ip on the host and returns its output.
 func (h *Host) IP(args ...string) string { return Run(append([]string{"ip", "-n", h.NS}, args...)...) }
 
-// Cable connects an interface of the host to a port of a bridge.
-func (h *Host) Cable(link, port, bridge, prefix string) {
-	Run("ip", "link", "add", link, "netns", h.NS, "type", "veth", "peer", "name", port, "netns", h.lab.Switch.NS)
-	h.lab.Switch.IP("link", "set", port, "master", bridge, "up")
-	h.IP("address", "add", prefix, "dev", link)
-	h.IP("link", "set", link, "up")
-}
-
 // Command returns a command that runs on the host.
 func (h *Host) Command(argv ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", h.NS}, argv...)...)

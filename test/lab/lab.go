@@ -14,7 +14,7 @@ import (
 
 // Lab is a switch and its hosts.
 type Lab struct {
-	Switch *Host // has the bridges, and a port for each cable
+	Switch *Host // has the bridge, and a port for each cable
 	dir    string
 	log    *os.File // of all programs
 	hosts  []*Host
@@ -42,15 +42,10 @@ func Use(f func(*Lab)) (log string) {
 		}
 	}()
 	l.Switch = l.newHost("switch")
-	l.Bridge("br0")
+	l.Switch.IP("link", "add", "br0", "type", "bridge", "mcast_snooping", "0")
+	l.Switch.IP("link", "set", "br0", "up")
 	f(l)
 	return l.Log()
-}
-
-// Bridge adds a network to the switch.
-func (l *Lab) Bridge(name string) {
-	l.Switch.IP("link", "add", name, "type", "bridge", "mcast_snooping", "0")
-	l.Switch.IP("link", "set", name, "up")
 }
 
 // Plug adds a host whose eth0 is connected to br0, with an address such as 10.77.0.1/24. The port
@@ -59,7 +54,10 @@ func (l *Lab) Plug(name, prefix string) *Host {
 	h := l.newHost(name)
 	h.Addr, _, _ = strings.Cut(prefix, "/")
 	h.IP("link", "set", "lo", "up")
-	h.Cable("eth0", name, "br0", prefix)
+	h.IP("link", "add", "eth0", "type", "veth", "peer", "name", name, "netns", l.Switch.NS)
+	l.Switch.IP("link", "set", name, "master", "br0", "up")
+	h.IP("address", "add", prefix, "dev", "eth0")
+	h.IP("link", "set", "eth0", "up")
 	return h
 }
 
