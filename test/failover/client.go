@@ -49,11 +49,11 @@ func serve(host string) {
 		}
 		go func() {
 			defer c.Close()
-			word := greeting
 			if isChanged.Load() {
-				word = "welcome"
+				fmt.Fprintln(c, "welcome", host)
+				return // or a check would wait for the greeting until its timeout
 			}
-			fmt.Fprintln(c, word, host)
+			fmt.Fprintln(c, greeting, host)
 			io.CopyN(c, c, 1)
 		}()
 	}
