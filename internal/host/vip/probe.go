@@ -114,6 +114,9 @@ func (q *question) answer(from net.HardwareAddr, now time.Time) {
 	case bytes.Equal(q.to, from):
 		q.holder, q.answered, q.known, q.sent, q.next = from, true, true, 0, q.nextRound(now)
 		q.testing = q.gateway.IsValid() && !q.tested
+		if now.Sub(q.began) < lifetime { // if the daemon of the holder is dead, clients wait from the expiry until the next question
+			q.next = now.Add(probeOften)
+		}
 	case q.holder == nil:
 		q.to, q.sent, q.next = from, 0, now
 	}

@@ -285,3 +285,19 @@ func TestOffer(t *testing.T) {
 		wantProbe(t, m, 0, failover.Probe{Pending: true})
 	})
 }
+
+// TestAskUntilExpiry: whenever the kernel removes the address of a dead daemon, that is known one pause and two rounds later.
+func TestAskUntilExpiry(t *testing.T) {
+	for left := 2 * time.Second; left < lifetime; left += 230 * time.Millisecond {
+		inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
+			system.neighbours = []*neighbour{{mac: other, on: true}}
+			run(t, m)
+			m.Ask("db", db)
+			time.Sleep(left)
+			system.mu.Lock()
+			system.neighbours = nil
+			system.mu.Unlock()
+			wantProbe(t, m, 351*time.Millisecond, failover.Probe{Released: true})
+		})
+	}
+}
