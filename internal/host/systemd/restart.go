@@ -19,7 +19,7 @@ func Now() Moment {
 }
 
 // IsRestarted reports whether systemd has a job that starts a unit again, or has started the unit
-// after a moment at which it ran. A unit that waits for the delay of Restart= has no job.
+// after a moment at which it ran. The delay of Restart= does not count: the unit has crashed.
 func IsRestarted(ctx context.Context, unit string, ran Moment) (bool, error) {
 	// The jobs come first: a job that ends between the two questions has started the unit.
 	jobs, err := Systemctl(ctx, "list-jobs", "--no-legend", "--full")
@@ -32,6 +32,6 @@ func IsRestarted(ctx context.Context, unit string, ran Moment) (bool, error) {
 		}
 	}
 	const started = "InactiveExitTimestampMonotonic"
-	p, err := ReadOne(ctx, started, unit)
-	return Moment(time.Duration(p.time(started))*time.Microsecond) > ran, err
+	p, err := ReadOne(ctx, "SubState,"+started, unit)
+	return !p.awaitsRestart() && Moment(time.Duration(p.time(started))*time.Microsecond) > ran, err
 }
