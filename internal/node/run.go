@@ -153,15 +153,13 @@ func (c *Core) keeps() bool { return c.keepDuties.Load() || c.config().OnStop ==
 // cannot continue a hook.
 func (c *Core) keep() {
 	c.vips.BeforeRestart()
-	c.waitForHooks()          // while the checks can still handle a failure
-	heard := c.gossip.Heard() // now: the next run has to notice a host that dies from here on
+	c.waitForHooks() // while the checks can still handle a failure
 	_ = c.end(looks, decides)
 	c.waitForHooks() // of what they decided last
 	k := c.records.Resumable()
 	exclusive := c.leases.Names()
 	c.duties.LeaveFence()
 	k.AddLeases(exclusive, c.leases.End())
-	k.Heard = heard
 	c.state.Keep(k)
 	c.gossip.SkipGoodbye()
 }

@@ -8,9 +8,8 @@ import (
 	"murakumo/internal/lib/wake"
 )
 
-// A machine can go on sending while it receives nothing, as with a broken fibre or a network card that hangs. It serves no client. But its heartbeats
-// keep others from taking over, and when it takes over itself, the host that serves yields to it. So a node that finds its machine
-// deaf stops talking. For the others it is cut off then, and they know what to do about that.
+// A machine can go on sending while it receives nothing, as with a broken fibre or a network card that hangs. It serves no client. So a node that
+// finds its machine deaf takes no duty, and stops talking: for the others it is cut off then.
 //
 // The proof is that the kernel counts no packet on any interface, although two machines that were there should have sent some. A firewall
 // does not cause that: the kernel counts what it drops. One silent machine proves nothing, because that one may be unable to send.
@@ -35,6 +34,7 @@ const (
 type deafness struct {
 	suspected wake.Signal
 	proved    atomic.Bool
+	packets   atomic.Uint64 // that the kernel had counted by then
 }
 
 // suspectDeafness wakes watchDeafness if all other nodes are silent. It is called for each round of heartbeats.
@@ -80,6 +80,7 @@ func (g *Gossip) provesDeaf(ctx context.Context, witnesses int, every time.Durat
 	if err != nil || witnesses < deafWitnesses {
 		return false
 	}
+	g.deafness.packets.Store(before)
 	for round := 1; sleepFor(ctx, every); round++ {
 		if packets, err := g.cfg.Received(); err != nil || packets != before {
 			return false
@@ -93,7 +94,7 @@ func (g *Gossip) provesDeaf(ctx context.Context, witnesses int, every time.Durat
 }
 
 // stayQuiet returns when another node has got through. Other packets do not count any more: one at another interface would bring back a host
-// that is still deaf, and the host that serves would yield to it.
+// that is still deaf, and names would lead to it.
 func (g *Gossip) stayQuiet(ctx context.Context, last time.Time, every time.Duration) {
 	g.deafness.proved.Store(true)
 	defer g.endDeafness()
@@ -110,6 +111,16 @@ func (g *Gossip) stayQuiet(ctx context.Context, last time.Time, every time.Durat
 
 // IsDeaf reports whether this node has found its machine deaf, and has heard no other node since.
 func (g *Gossip) IsDeaf() bool { return g.deafness.proved.Load() }
+
+// ReceivesNothing reports whether this node is deaf, and no packet at all has arrived since the proof. The other
+// nodes may only have died together: then the first packet of a client shows that this one is needed.
+func (g *Gossip) ReceivesNothing() bool {
+	if !g.IsDeaf() {
+		return false
+	}
+	packets, err := g.cfg.Received()
+	return err == nil && packets == g.deafness.packets.Load()
+}
 
 // endDeafness makes a deaf node talk again, at once.
 func (g *Gossip) endDeafness() {

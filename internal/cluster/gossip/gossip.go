@@ -47,8 +47,6 @@ type Config struct {
 	Known []netip.AddrPort
 	// Hosts are the nodes that an earlier run had in its table, from Gossip.Hosts. Those that do not come count as dead.
 	Hosts map[netip.Addr]time.Time
-	// Heard are the nodes whose heartbeats the run that this one continues has received, from Gossip.Heard.
-	Heard []netip.Addr
 	// Removals are the counters of an earlier run, from RemovalCounters.
 	Removals map[netip.Addr]uint64
 	// Voters are those of the arbiter. Gossip only names them to a host that is about to join.
@@ -74,7 +72,7 @@ type Config struct {
 	Received   func() (uint64, error)
 	AskGateway func() bool
 	// OnLife, if not nil, is called when a node is heard again after a silence, or
-	// when Life.HearsUs has changed. It must return at once.
+	// when Life.HearsUs has changed, or round trips show a node that was late. It must return at once.
 	OnLife func(catalog.Owner)
 	// OnReplaced, if not nil, is called when another process of a node is heard, with the time at which the one
 	// before sent the last heartbeat that arrived. It must return at once.

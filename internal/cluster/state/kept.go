@@ -23,7 +23,7 @@ type Kept struct {
 	Duty   map[string]bool `json:"duty,omitempty"`
 	// Leases are those of exclusive aliases that this run still held.
 	Leases map[string]lease.Handover `json:"leases,omitempty"`
-	// Heard are the hosts whose heartbeats arrived until this run stopped deciding. The next run notices their silence, even if it never hears them.
+	// Heard are the hosts whose heartbeats arrived until this run stopped deciding. Only 0.11 writes and reads them.
 	Heard []netip.Addr `json:"heard,omitempty"`
 }
 

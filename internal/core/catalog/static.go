@@ -11,7 +11,7 @@ import (
 // Strays are left out.
 //
 // Of the nodes that publish that they are active for an alias with one active node, only the
-// one that took over last counts. The others are silent or about to release the duty.
+// [Name.ActiveNode] counts. The others are silent or about to release the duty.
 //
 // All static records of one address become one entry with their lowest TTL. It is Active if
 // one of them is, unless an owner's check of the address failed. So one check anywhere in
@@ -30,15 +30,20 @@ func (n *Name) Answers() []Entry {
 }
 
 // ActiveNode returns the node that is active for an alias with one active node. If several nodes
-// publish that they are, it is the one that took over last. It returns false if there is none.
+// publish that they are, it is the one that took over last, or that overrules that takeover. It returns
+// false if there is none.
 func (n *Name) ActiveNode() (o Owner, ok bool) { return activeNode(n.Entries()) }
 
 func activeNode(entries []Entry) (o Owner, ok bool) {
 	last := uint64(0)
 	for i := range entries {
 		e := &entries[i]
-		if e.Duty == DutyActive && (!ok || e.Activated > last) && e.Candidate().Single {
-			o, last, ok = e.Owner, e.Activated, true
+		if e.Duty != DutyActive || !e.Candidate().Single {
+			continue
+		}
+		overrules := e.Candidate().Overrules
+		if number := max(e.Activated, overrules); !ok || number > last || overrules == last && overrules > 0 {
+			o, last, ok = e.Owner, number, true
 		}
 	}
 	return o, ok

@@ -35,6 +35,14 @@
 // of the active node needs a timeout. The others see each step by the three numbers of a record:
 // its last transition, the last one to active, and the last one whose hook has ended.
 //
+// # Round trips
+//
+// Three rules say who has the duty if the network is not sound:
+//
+//  1. Only a round trip shows that a node works. Without one it counts as gone, and no node yields to it.
+//  2. A node publishes what it intends, and acts on replies from after that (dutyask.go).
+//  3. Of two nodes with the duty, the one stays that probably has the clients (dutyrival.go).
+//
 // # Rounds
 //
 // StepRounds decides for aliases that older files describe with activity-check. Each node counts

@@ -38,13 +38,6 @@ type fleet struct {
 	attached *modelNode
 }
 
-type modelMessage struct {
-	at       time.Time
-	from, to int
-	record   Candidate
-	hears    bool
-}
-
 type modelNode struct {
 	Candidate
 	id       int
@@ -69,10 +62,10 @@ type modelNode struct {
 	admitted time.Time
 	barred   bool
 	frozen   bool
-	far      bool // it sends no heartbeats: see [Near]
 	// Its heartbeats then arrive before its new record: until lagsUntil, they have the old one.
-	old       Candidate
-	lagsUntil time.Time
+	old, published modelRecord
+	lagsUntil      time.Time
+	links          [maxFleet]modelLink
 }
 
 const tick = 10 * time.Millisecond
@@ -92,32 +85,13 @@ func newFleet(t rapid.TB, seed uint64, size int, rule DutyRule) *fleet {
 
 func (n *modelNode) start(*fleet) {
 	n.running, n.vip, n.expired, n.known, n.hookEnd, n.beat = true, false, time.Time{}, nil, time.Time{}, time.Time{}
+	n.links = [maxFleet]modelLink{}
 	n.state = Memory{Number: n.Number + 64, Activated: n.Activated, Owes: n.state.owes()}.Begin(catalog.DutyUndefined)
 	n.Duty, n.Number, n.Acted = n.state.Duty, n.state.Number, n.state.Acted
 }
 
 func (f *fleet) logf(format string, args ...any) {
 	f.log = append(f.log, fmt.Sprintf("%9s ", f.now.Sub(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))+fmt.Sprintf(format, args...))
-}
-
-// send sends the node's record to all others.
-func (f *fleet) send(n *modelNode) {
-	n.beat = f.now.Add(f.rule.TakeoverAfter / 10)
-	record := n.Candidate
-	record.Healthy = record.Healthy && !n.barred
-	if len(n.known) == 0 && !n.admitted.IsZero() {
-		n.old, n.lagsUntil = record, n.beat.Add(10*tick)
-	} else if f.now.Before(n.lagsUntil) {
-		record = n.old
-	}
-	for _, to := range f.nodes {
-		if to == n || f.cut[[2]int{n.id, to.id}] || f.rand.IntN(10) == 0 {
-			continue
-		}
-		i := slices.IndexFunc(n.known, func(c Candidate) bool { return c.Owner == to.Owner })
-		hears := i >= 0 && f.now.Sub(n.known[i].Heartbeat) < f.rule.TakeoverAfter
-		f.mail = append(f.mail, modelMessage{f.now.Add(time.Duration(f.rand.IntN(5)) * tick), n.id, to.id, record, hears})
-	}
 }
 
 // checkedStep is StepDuty for tests. The test fails if the state contradicts itself.
@@ -149,7 +123,9 @@ func checkRest(t rapid.TB, rule DutyRule, s DutyState, now time.Time, at Situati
 }
 
 func (n *modelNode) step(f *fleet, ev DutyEvent) {
+	n.noteMembers(f)
 	at := Situation{
+		Version: n.published.version, Company: n.company(f),
 		Self: n.Owner, ability: ability{Present: true, Healthy: n.Healthy, Priority: n.Priority, Expired: n.expired},
 		company: company{Complete: len(n.known) == len(f.nodes)-1, Others: n.known, Probe: n.asked.Probe},
 	}
@@ -170,6 +146,7 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 				f.moves++
 			}
 			n.Duty, n.Number, n.Activated, n.Acted, n.Released, n.Failed = s.Duty, s.Number, s.Activated, s.Acted, s.Released, s.Failed
+			n.Intends = s.Intends
 			n.Alone, n.barred = s.Alone, s.Barred && (n.frozen || !n.admitted.IsZero())
 			f.send(n)
 		case HoldVIPs:
@@ -256,18 +233,7 @@ func (f *fleet) run(d time.Duration) {
 				return false // the kernel keeps packets for a stopped process
 			}
 			if to.running {
-				i := slices.IndexFunc(to.known, func(c Candidate) bool { return c.Owner == m.record.Owner })
-				if i < 0 {
-					to.known, i = append(to.known, m.record), len(to.known)
-				}
-				if was := to.known[i]; m.record.Number > was.Number || m.record.Number == was.Number && m.record.Acted >= was.Acted { // gossip has versions
-					to.known[i] = m.record
-				}
-				to.known[i].Heartbeat, to.known[i].HearsUs, to.known[i].Accepted = f.now, m.hears, time.Time{}
-				if c := &to.known[i]; f.nodes[m.from].far {
-					c.Heartbeat, c.Far, c.Alive = time.Time{}, true, true
-				}
-				to.absorbed = true
+				to.receive(f, m)
 			}
 			return true
 		})
@@ -357,7 +323,7 @@ func (f *fleet) settled() string {
 func TestDutyLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Relief: rapid.Bool().Draw(t, "relief")})
-		f.rule.TakesBack = !f.rule.Relief && rapid.Bool().Draw(t, "takes back")
+		f.rule.TakesBack, f.rule.RunsPrograms = rapid.Bool().Draw(t, "takes back"), rapid.Bool().Draw(t, "programs")
 		node := rapid.IntRange(0, len(f.nodes)-1)
 		for range rapid.IntRange(1, 12).Draw(t, "faults") {
 			f.run(time.Duration(rapid.IntRange(0, 600).Draw(t, "pause")) * tick)
@@ -489,7 +455,7 @@ func TestDutyHandsOverInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Preempt: 2 * time.Second})
 		f.rule.Service = rapid.Bool().Draw(t, "service")
-		f.rule.TakesBack = !f.rule.Service
+		f.rule.TakesBack, f.rule.RunsPrograms = true, f.rule.Service
 		f.run(10 * time.Second)
 		for range rapid.IntRange(1, 12).Draw(t, "changes") {
 			n := f.nodes[rapid.IntRange(0, len(f.nodes)-1).Draw(t, "node")]
@@ -526,7 +492,7 @@ func TestDutyThawsInOrder(t *testing.T) {
 			n.frozen, n.absorbed = false, true
 			f.run(time.Duration(rapid.IntRange(0, 3).Draw(t, "delay")) * tick)
 		}
-		f.run(2 * time.Second)
+		f.run(longestThaw + f.rule.TakeoverAfter/5 + time.Second/2) // and the wait for replies, and the hook
 		if wrong := f.settled(); wrong != "" || f.moves != 1 {
 			t.Fatalf("%d takeovers, %s\n%s", f.moves, wrong, strings.Join(f.log, "\n"))
 		}
@@ -583,7 +549,7 @@ func TestDutySettlesAtOnce(t *testing.T) {
 		rule := DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Preempt: time.Duration(number("preempt")) * time.Second}
 		rule.TakesBack = flip("takes back")
 		at := Situation{
-			Self:    netip.MustParseAddr("10.0.0.2"),
+			Self: netip.MustParseAddr("10.0.0.2"), Version: 1, Company: 2,
 			ability: ability{Present: !rarely("absent"), Healthy: !rarely("unhealthy"), Priority: priority.Draw(t, "priority"), Drained: rarely("drained"), Unready: rarely("unready"), Unfit: rarely("unfit")},
 			company: company{Complete: flip("complete")},
 		}
@@ -597,14 +563,12 @@ func TestDutySettlesAtOnce(t *testing.T) {
 			c := Candidate{
 				Owner: netip.AddrFrom4([4]byte{10, 0, 0, byte(2*i + 1)}), Priority: priority.Draw(t, "its priority"),
 				Single: !rarely("older form"), Healthy: !rarely("its service fails"), Failed: rarely("failed"), Unready: rarely("its server is unready"), Released: flip("released"),
-				Activated: number("activated"), Acted: number("acted"), Alive: flip("alive"), HearsUs: !rarely("deaf"),
+				Activated: number("activated"), Acted: number("acted"), Alive: flip("alive"), Current: true, Echoed: 1, Company: number("company"),
 				Left: rarely("left"), Stale: rarely("stale"), TakeoverAfter: time.Duration(number("its takeover-after")) * time.Second,
 			}
 			c.Number = max(c.Activated, c.Acted, number("number"))
 			if !rarely("no heartbeats") {
 				c.Heartbeat = ago(t, "heartbeat")
-			} else {
-				c.HeardBefore = flip("heard before the restart")
 			}
 			if c.Acted == c.Number && flip("active") {
 				c.Duty = catalog.DutyActive
@@ -614,11 +578,6 @@ func TestDutySettlesAtOnce(t *testing.T) {
 		s := DutyState{Standing: Standing{Duty: catalog.DutyInactive}, hearing: hearing{Listening: ago(t, "listening")}, Wake: start}
 		if flip("taken") {
 			s.Phase, s.Duty, s.Number, s.Activated, s.Acted, s.Since = Active, catalog.DutyActive, 5, 5, 5, ago(t, "since")
-		}
-		for _, c := range at.Others {
-			if flip("relayed") {
-				s.News = map[catalog.Owner]News{c.Owner: {Number: c.Number, Since: ago(t, "news")}}
-			}
 		}
 		hooks := 0
 		for range 30 {

@@ -24,14 +24,22 @@ import (
 //	                                   this node, 10.0.0.2; crowded: some candidates are far
 //	other ADDR PRIORITY healthy|unhealthy [taking|active|still active|releasing|inactive] [failed] [unready]
 //	                                   [released] [deaf] [old] [plain] [stale] [relayed] [exclusive] [drained] [far] [alone]
-//	                                   [undecided] [told] [current]: see Candidate
+//	                                   [intends] [behind] [current] [company=N] [earlier]
 //	                                   another node: what it does, whether its on-activate
 //	                                   failed, whether it does not hear us, and whether its
 //	                                   file has the older form, or no hook for the alias;
 //	                                   still: active since the same takeover as before;
 //	                                   stale: it was restarted, and its new record is on its way;
 //	                                   relayed: others passed on its record, no heartbeat came;
+//	                                   deaf: it has heard no node for takeover-after, and that goes on;
+//	                                   behind: its latest records have not arrived, as with all after a stall;
+//	                                   current: it has answered a heartbeat of just now;
+//	                                   company: 2 by default, as that of this node; earlier: of an earlier release;
 //	                                   far: this node does not ask it for heartbeats
+//	rule takes-back programs           see DutyRule
+//	me … deaf                          no packet arrives at this machine
+//	intents                            from then on, the story shows what the node intends. Others reply
+//	                                   at once if their heartbeats come
 //	rule service                       the hooks start and stop a service that binds the VIPs
 //	rule follow                        another tool chooses the node: healthy is chosen. With barred, another node
 //	                                   is chosen and may not take over
@@ -69,25 +77,26 @@ func TestDutyStories(t *testing.T) {
 
 // dutyPlayer is one node in a story.
 type dutyPlayer struct {
-	t      *testing.T
-	rule   DutyRule
-	state  DutyState
-	at     Situation
-	start  time.Time
-	now    time.Time
-	silent map[catalog.Owner]bool
-	gone   map[catalog.Owner]Candidate // with their last numbers
-	vips   error                       // why they cannot be added
-	asks   bool                        // show when it asks the neighbours
-	kernel map[catalog.Owner]string    // what becomes of a TCP probe
-	out    []string
+	t       *testing.T
+	rule    DutyRule
+	state   DutyState
+	at      Situation
+	start   time.Time
+	now     time.Time
+	silent  map[catalog.Owner]bool
+	gone    map[catalog.Owner]Candidate // with their last numbers
+	vips    error                       // why they cannot be added
+	asks    bool                        // show when it asks the neighbours
+	intents bool                        // show what it intends
+	kernel  map[catalog.Owner]string    // what becomes of a TCP probe
+	out     []string
 }
 
 func playDuty(t *testing.T, text string) string {
 	start := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	p := &dutyPlayer{
 		t: t, start: start, now: start, rule: DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second},
-		at: Situation{Self: netip.MustParseAddr("10.0.0.2"), company: company{Complete: true}}, silent: map[catalog.Owner]bool{},
+		at: Situation{Self: netip.MustParseAddr("10.0.0.2"), Company: 2, company: company{Complete: true}}, silent: map[catalog.Owner]bool{},
 		gone: map[catalog.Owner]Candidate{}, kernel: map[catalog.Owner]string{},
 	}
 	p.state.Duty = catalog.DutyInactive
@@ -112,6 +121,10 @@ func (p *dutyPlayer) command(w []string) {
 				p.rule.Exclusive = true
 			case "follow":
 				p.rule.Follows = true
+			case "takes-back":
+				p.rule.TakesBack = true
+			case "programs":
+				p.rule.RunsPrograms = true
 			case "relief":
 				p.rule.Relief = true
 			case "hooks-follow":
@@ -143,6 +156,9 @@ func (p *dutyPlayer) command(w []string) {
 		p.at.Crowded, p.at.Unready, p.at.Unfit = has("crowded"), has("unready"), has("unfit")
 		p.at.Blind, p.at.LagRank = has("blind"), lateness(w)
 		p.at.Rank, _ = p.rank(w)
+		if has("deaf") != p.at.Deaf {
+			p.at.Deaf, p.at.Offline = has("deaf"), has("deaf")
+		}
 		if p.at.Present {
 			p.at.Priority = p.priority(w[1])
 		}
@@ -168,11 +184,17 @@ func (p *dutyPlayer) command(w []string) {
 		c.Alone, c.LagRank = has("alone"), lateness(w)
 		c.Follows, c.Chosen, c.Healthy = p.rule.Follows, p.rule.Follows && c.Healthy, c.Healthy && !has("barred")
 		c.Rank, c.Preempt = p.rank(w)
-		c.Undecided, c.Told, c.Current = has("undecided"), has("told"), has("current")
+		c.Intends, c.Current, c.Company = has("intends"), !has("behind"), companyOf(w)
+		if has("current") {
+			c.EchoOf = p.now
+		}
 		heartbeat := c.Heartbeat
-		c.Single, c.HearsUs, c.Heartbeat = !has("old") && !has("plain"), !has("deaf"), p.now
-		if c.Alive, c.Far = true, has("far"); c.Far {
+		c.Single, c.Heartbeat = !has("old") && !has("plain"), p.now
+		if c.Alive, c.Far = true, has("far"); c.Far || has("deaf") {
 			c.Heartbeat, p.silent[owner] = heartbeat, true
+			if has("deaf") && !heartbeat.IsZero() {
+				c.Heartbeat = earlier(heartbeat, p.now.Add(-p.rule.TakeoverAfter*8/10))
+			}
 		} else if has("relayed") {
 			c.Heartbeat = heartbeat
 		} else {
@@ -198,6 +220,8 @@ func (p *dutyPlayer) command(w []string) {
 		if has("plain") {
 			c.Duty = catalog.DutyUndefined
 		}
+	case "intents":
+		p.intents = true
 	case "lease":
 		p.at.Token, _ = strconv.ParseUint(w[1], 10, 64) // ends: 0
 	case "neighbours":
@@ -269,6 +293,9 @@ func (p *dutyPlayer) command(w []string) {
 		p.at.Expired = p.now
 	case "stall":
 		p.now = p.now.Add(p.duration(w[1]))
+		for i := range p.at.Others {
+			p.at.Others[i].Current = false
+		}
 		p.step(nil)
 		p.hear()
 	default:
@@ -352,11 +379,22 @@ func (p *dutyPlayer) step(ev DutyEvent) {
 		p.out = append(p.out, fmt.Sprintf("%-7s%s", p.now.Sub(p.start).Round(10*time.Millisecond), text))
 	}
 	p.showKernel(before)
+	published := before.Standing
 	for _, e := range effects {
+		if e.Do == Publish {
+			p.at.Version++
+			was := published
+			was.Intends, published = e.Standing.Intends, e.Standing
+			if was == e.Standing && !p.intents {
+				continue
+			}
+		}
 		text := e.Do.String()
 		switch e.Do {
 		case Publish:
-			text += " " + standing(e.Standing)
+			if text += " " + standing(e.Standing); e.Standing.Intends && p.intents {
+				text += " intends"
+			}
 		case RunHook, Notify, NotifyFailure:
 			text += fmt.Sprintf(" %s -> %s %d %s", e.Previous, e.Status, e.Number, e.Reason)
 		}
@@ -375,6 +413,30 @@ func (p *dutyPlayer) step(ev DutyEvent) {
 	if held {
 		p.step(VIPsHeld{Err: p.vips})
 	}
+	if p.state.Intends && !before.Intends {
+		for i := range p.at.Others {
+			if c := &p.at.Others[i]; !p.silent[c.Owner] {
+				c.Echoed = p.at.Version
+			}
+		}
+		p.step(nil)
+	}
+}
+
+func earlier(a, b time.Time) time.Time { return a.Add(min(0, b.Sub(a))) }
+
+// companyOf returns the company that the words of a line have.
+func companyOf(words []string) uint64 {
+	for _, word := range words {
+		if value, found := strings.CutPrefix(word, "company="); found {
+			n, _ := strconv.ParseUint(value, 10, 16)
+			return n
+		}
+	}
+	if slices.Contains(words, "earlier") {
+		return 0
+	}
+	return 2
 }
 
 // showKernel shows what a step has changed about the TCP probe.
@@ -413,6 +475,9 @@ func standing(s Standing) string {
 	}
 	if s.Serving {
 		text += " serving"
+	}
+	if s.Overrules != 0 {
+		text += fmt.Sprint(" overrules ", s.Overrules)
 	}
 	return text
 }

@@ -29,7 +29,7 @@ func (d *dutyStep) announce() {
 	_, rival := d.find(func(c Candidate) bool { return d.hears(c) && c.busy() })
 	due, missed := d.Rival && !rival, map[catalog.Owner]bool{}
 	for _, c := range d.at.Others {
-		lost := c.Left || d.isLate(c) || !c.HearsUs
+		lost := c.Left || d.isLate(c)
 		recent := d.now.Sub(d.Announced) < 2*d.patience(c)+lossShowsWithin
 		listened := d.now.Sub(d.Listening) >= d.patience(c)/2 // otherwise this node has only stood still
 		if waits, known := d.Missed[c.Owner]; known {

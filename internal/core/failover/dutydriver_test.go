@@ -100,7 +100,7 @@ func runDuty(t *testing.T, edit func(*DutyOptions)) (s *dutyShell, stop func()) 
 	})
 	o := DutyOptions{
 		Name: "web", Addr: self, Rule: DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second}, Catalog: s.cat, Shell: s, Log: slog.New(slog.DiscardHandler),
-		Life:     func(catalog.Owner) Life { return Life{} },
+		Life:     func(catalog.Owner) Life { return Life{Far: true} },
 		Remember: func(Memory) {},
 	}
 	edit(&o)
@@ -224,23 +224,23 @@ func TestObserve(t *testing.T) {
 	now := time.Now()
 	heard := map[catalog.Owner]time.Time{}
 	version := uint64(0)
-	life := func(o catalog.Owner) Life { return Life{Last: heard[o], Version: version} }
+	life := func(o catalog.Owner) Life { return Life{Proved: heard[o], Version: version} }
 	at := Observe(cat.View(), "mysql-server", life)
 	if !at.Present || at.Priority != catalog.Backup || !at.Complete || len(at.Others) != 1 {
 		t.Fatalf("next to a master: %+v", at)
 	}
-	if c := at.Others[0]; c.Owner != peer || !c.Alive || !c.HearsUs || c.Single || c.Duty != catalog.DutyActive {
+	if c := at.Others[0]; c.Owner != peer || !c.Alive || c.Single || c.Duty != catalog.DutyActive {
 		t.Errorf("a master of an earlier release, which sends no heartbeats: %+v", c)
 	}
 	heard[peer] = now
 	cat.SetStatus(peer, catalog.Dead, now)
 	at = Observe(cat.View(), "mysql-server", life)
-	if len(at.Others) != 1 || at.Others[0].Alive || at.Others[0].Heartbeat != now || at.Others[0].HearsUs || at.Complete {
+	if len(at.Others) != 1 || at.Others[0].Alive || at.Others[0].Heartbeat != now || at.Complete {
 		t.Errorf("a dead master whose heartbeats come again: %+v", at)
 	}
-	far := func(o catalog.Owner) Life { return Life{Last: heard[o], Far: true} }
-	if at := Observe(cat.View(), "mysql-server", far); !at.Others[0].Far || !at.Others[0].HearsUs {
-		t.Errorf("a far node gets no heartbeats, so it is not deaf: %+v", at)
+	far := func(o catalog.Owner) Life { return Life{Proved: heard[o], Far: true} }
+	if at := Observe(cat.View(), "mysql-server", far); !at.Others[0].Far {
+		t.Errorf("a far node: %+v", at)
 	}
 	version = 1 << 40
 	if at := Observe(cat.View(), "mysql-server", life); !at.Others[0].Stale {

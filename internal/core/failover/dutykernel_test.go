@@ -38,7 +38,7 @@ func TestDutyStalls(t *testing.T) {
 				f.cut[[2]int{0, n.id}], f.cut[[2]int{n.id, 0}] = true, true
 			}
 		}
-		f.run(limit + 20*tick) // for the last heartbeat, which is on its way, and for the neighbours
+		f.run(limit + 20*tick + f.rule.TakeoverAfter/4) // for the last heartbeat, which is on its way, the neighbours, and the replies
 		if f.moves == 0 {
 			t.Fatalf("%s: no takeover after %v\n%s", fault, limit, strings.Join(f.log, "\n"))
 		}

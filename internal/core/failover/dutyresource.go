@@ -41,7 +41,7 @@ func (d *dutyStep) resourceEvent(ev DutyEvent) {
 
 // describeResource sets what package cloud has to know.
 func (d *dutyStep) describeResource() {
-	at := cloud.Situation{Active: d.Phase == Active, Held: d.isRunning() || d.rule.Exclusive && d.at.Token == 0}
+	at := cloud.Situation{Active: d.Phase == Active, Held: d.isRunning() || d.at.Deaf || d.rule.Exclusive && d.at.Token == 0}
 	if d.Resource = at; !at.Active {
 		return
 	}
@@ -49,9 +49,9 @@ func (d *dutyStep) describeResource() {
 	if !d.rule.Exclusive { // otherwise the lease proves that no other node is active
 		at.Unheard = d.at.Missing || d.at.Offline || d.now.Sub(d.Listening) < d.rule.TakeoverAfter
 		for _, c := range d.at.Others {
-			switch heard := !d.isLate(c) && c.HearsUs; {
+			switch {
 			case c.Left || !c.Single:
-			case heard:
+			case !d.isLate(c):
 				at.Held = at.Held || c.claims() || c.Stale
 			case !c.claims() && c.Heartbeat.After(at.Lost):
 				at.Unheard, at.Lost = true, c.Heartbeat

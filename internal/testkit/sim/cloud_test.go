@@ -90,17 +90,17 @@ func TestCloudOutage(t *testing.T) {
 	})
 }
 
-// TestCloudPartition: a partition moves the address once, and its end once more.
+// TestCloudPartition: a partition moves the address once. The larger side keeps it afterwards.
 func TestCloudPartition(t *testing.T) {
 	eachWay(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Net.AddClients()
 		heal := isolate(c, c.Hosts[0])
 		c.Within(10*time.Second, "the next host takes the address", moved(c, 0, 1))
 		c.Holds(40*time.Second, "and keeps it", moved(c, 0, 1))
 		wantProblem(t, c.Hosts[0], problem.LeftToSilent.Row, 1)
 		heal()
-		c.Within(40*time.Second, "the host that stays takes it", moved(c, 0, 1, 0))
-		c.Holds(15*time.Second, "and keeps it", moved(c, 0, 1, 0))
-		return c.Hosts[0]
+		c.Holds(40*time.Second, "also after the partition", moved(c, 0, 1))
+		return c.Hosts[1]
 	})
 }
 

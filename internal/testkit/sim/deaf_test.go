@@ -11,18 +11,16 @@ import (
 
 const foundDeaf = "no packet arrives at this machine"
 
-// TestDeafStandby: nothing arrives at a standby, so it takes over. No other host hears of that, and the active one serves on.
+// TestDeafStandby: nothing arrives at the standby of a pair, so it takes over. The active host hears of that, and serves on.
 func TestDeafStandby(t *testing.T) {
-	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		start, active := time.Now(), c.Hosts[0]
+	oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		start := time.Now()
 		heal := c.Net.Cut(sim.Deaf(c.Hosts[1].Addr))
 		time.Sleep(time.Minute)
 		heal()
 		time.Sleep(10 * time.Second)
-		if gone := active.Logged(start, "releasing the duty"); len(gone) > 0 {
-			t.Errorf("the active host has yielded: %v", gone)
-		}
-		return active
+		wantTimes(t, c, start, 0, time.Minute, 1)
+		return c.Hosts[0]
 	})
 }
 
@@ -35,7 +33,7 @@ func TestDeafActiveHost(t *testing.T) {
 			t.Errorf("the standby has not taken over: %v have the VIP", holders)
 		}
 		heal()
-		return c.Hosts[0]
+		return c.Hosts[1]
 	})
 }
 
@@ -51,18 +49,21 @@ func TestStrayPacketEndsNoDeafness(t *testing.T) {
 			t.Errorf("the host that serves has yielded: %v", gone)
 		}
 		open()
-		return c.Hosts[0]
+		return c.Hosts[1]
 	})
 }
 
-// TestMutePeerIsNoDeafness: the only standby cannot send, so nothing arrives at an idle active host. It goes on talking, and nothing moves.
+// TestMutePeerIsNoDeafness: the only standby cannot send, so nothing arrives at an idle active host. It goes on talking, and keeps the VIP.
 func TestMutePeerIsNoDeafness(t *testing.T) {
 	oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		heal := c.Net.Cut(sim.Mute(c.Hosts[1].Addr))
 		time.Sleep(time.Minute)
 		heal()
-		wantTimes(t, c, start, 0, 0, 0)
+		if deaf := c.Hosts[0].Logged(start, foundDeaf); len(deaf) > 0 {
+			t.Errorf("it has stopped its heartbeats: %v", deaf)
+		}
+		wantTimes(t, c, start, 0, time.Minute, 1)
 		return c.Hosts[0]
 	})
 }

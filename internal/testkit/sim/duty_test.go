@@ -225,8 +225,8 @@ func TestDutyShorterTakeover(t *testing.T) {
 	})
 }
 
-// TestDutyMasters: all hosts have the same file, so each is a master. The one with the lowest address is active, also after
-// a partition in which others were.
+// TestDutyMasters: all hosts have the same file, so each is a master. The one with the lowest address is active. After
+// a partition, the one of the larger side stays.
 func TestDutyMasters(t *testing.T) {
 	needs.Long(t)
 	oneActiveWith(t, func(c *sim.Cluster) {
@@ -249,7 +249,7 @@ func TestDutyMasters(t *testing.T) {
 		heal()
 		time.Sleep(10 * time.Second)
 		wantTimes(t, c, healed, 0, 400*time.Millisecond, 0)
-		return c.Hosts[0]
+		return c.Hosts[1]
 	})
 }
 
@@ -336,11 +336,12 @@ func TestDutyPowerCut(t *testing.T) {
 	})
 }
 
-// TestDutyHookRanAgain: a better host takes over on its side of a partition. On the other side, an operator runs on-activate again,
+// TestDutyHookRanAgain: a host takes over on the larger side of a partition. On the other side, an operator runs on-activate again,
 // which moves the address back. That host releases the duty when the network returns, and the one that stays gets the address.
 func TestDutyHookRanAgain(t *testing.T) {
 	oneActiveWith(t, attaches, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		better, worse := c.Hosts[0], c.Hosts[1]
+		c.Net.AddClients()
 		has := func(h *sim.Host) func() string {
 			return func() string {
 				if at := c.World.Holder(); at != h.Addr {
@@ -353,7 +354,7 @@ func TestDutyHookRanAgain(t *testing.T) {
 		c.Within(5*time.Second, "the next host takes over", has(worse))
 		better.Mend()
 		time.Sleep(5 * time.Second)
-		heal := c.Net.Cut(sim.Partition([]netip.Addr{better.Addr}, []netip.Addr{worse.Addr, c.Hosts[2].Addr}))
+		heal := c.Net.Cut(sim.Partition([]netip.Addr{better.Addr, c.Hosts[2].Addr}, []netip.Addr{worse.Addr}))
 		c.Within(5*time.Second, "the better host takes over on its side", func() string {
 			if at := c.World.Holder(); at != better.Addr {
 				return fmt.Sprintf("the address is at %v", at)

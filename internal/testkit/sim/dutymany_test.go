@@ -93,8 +93,7 @@ func TestManyPartitionLeavesOneLink(t *testing.T) {
 	})
 }
 
-// TestManyWithoutOneLink: the active host and the next one do not reach each other. As in a small cluster, the next one takes over,
-// others pass that on, and the first one releases the duty.
+// TestManyWithoutOneLink: the active host and the next one do not reach each other. Others vouch for both, so nothing moves.
 func TestManyWithoutOneLink(t *testing.T) {
 	many(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
@@ -102,8 +101,8 @@ func TestManyWithoutOneLink(t *testing.T) {
 		time.Sleep(time.Minute)
 		heal()
 		time.Sleep(10 * time.Second)
-		wantTimes(t, c, start, 100*time.Millisecond, 3*time.Second, 1)
-		return c.Hosts[1]
+		wantTimes(t, c, start, 0, 0, 0)
+		return c.Hosts[0]
 	})
 }
 

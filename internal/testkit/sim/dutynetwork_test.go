@@ -17,7 +17,7 @@ import (
 
 // In these tests the network fails, not a host.
 
-// TestDutyPartition: both sides have an active node. When they hear each other, one releases the duty at once.
+// TestDutyPartition: both sides have an active node. When they hear each other, that of the smaller side releases the duty at once.
 func TestDutyPartition(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		a, b := halves(c)
@@ -32,11 +32,11 @@ func TestDutyPartition(t *testing.T) {
 		wantTimes(t, c, healed, 0, 400*time.Millisecond, 0)
 		for _, h := range c.Hosts {
 			answer, err := h.Core().Why(t.Context(), sim.Service)
-			if want := "server-02 was active, too, from 00:00:0"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
+			if want := "server-01 was active, too, from 00:00:0"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 				t.Errorf("%s: %v, want %q:\n%s", h.Addr, err, want, answer.Text(time.Now()))
 			}
 		}
-		return c.Hosts[0]
+		return c.Hosts[1]
 	})
 }
 
@@ -123,7 +123,7 @@ func TestDutyVIPLinkDown(t *testing.T) {
 				}
 				if hosts == 1 {
 					end, moves = c.Hosts[1], 1
-					c.Within(2500*time.Millisecond, "another host takes over", func() string { return c.Acts(end) })
+					c.Within(500*time.Millisecond, "another host takes over", func() string { return c.Acts(end) })
 				}
 				time.Sleep(time.Minute)
 				for _, plug := range plugs {
@@ -210,8 +210,8 @@ func TestDutyOneWay(t *testing.T) {
 		lost  sim.Rule
 		end   int // the host that is active afterwards, and how often the VIP moved
 	}{
-		{"no link between them", sim.Partition([]netip.Addr{active}, []netip.Addr{standby}), 1},
-		{"the standby does not hear the active node", link(active, standby), 1},
+		{"no link between them", sim.Partition([]netip.Addr{active}, []netip.Addr{standby}), 0},
+		{"the standby does not hear the active node", link(active, standby), 0},
 		{"the active node does not hear the standby", link(standby, active), 0},
 		{"nobody hears the standby", sim.Mute(standby), 0},
 		{"nobody hears the active node", sim.Mute(active), 1},

@@ -79,9 +79,8 @@ func TestMuteStandby(t *testing.T) {
 // standby among them moves nothing.
 func TestRestartBesideCutLink(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		standby, active := c.Hosts[0], c.Hosts[1]
+		standby, active := c.Hosts[1], c.Hosts[0]
 		defer c.Net.Cut(sim.Partition([]netip.Addr{standby.Addr}, []netip.Addr{active.Addr}))()
-		c.Within(time.Minute, "the second host has taken over", func() string { return c.Acts(active) })
 		time.Sleep(30 * time.Second)
 		restarted := time.Now()
 		standby.Core().Keep()

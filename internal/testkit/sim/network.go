@@ -58,6 +58,7 @@ type Network struct {
 	all       []*Endpoint                  // several can have one address
 	traffic   map[netip.Addr]*Traffic
 	received  map[netip.Addr]uint64    // packets, as a kernel counts them: also those that a firewall drops
+	clients   bool                     // their packets arrive at all hosts
 	paused    map[netip.Addr]time.Time // hosts whose daemon stands still, until then
 	changed   chan struct{}            // closed and replaced whenever reachability changes
 }
@@ -139,7 +140,17 @@ func (n *Network) passesLocked(from, to netip.Addr) bool {
 func (n *Network) Received(a netip.Addr) uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.clients {
+		n.received[a]++
+	}
 	return n.received[a]
+}
+
+// AddClients makes packets of other machines arrive at each host from now on, whatever is cut between the hosts.
+func (n *Network) AddClients() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.clients = true
 }
 
 // areLinked reports whether packets pass between two hosts, in both directions.

@@ -39,11 +39,15 @@ func TestDutyOutlastsWrongCheck(t *testing.T) {
 	})
 }
 
-// TestDutyTakesBack: the check fails on the active node and on the second one at once. No node can ask for the VIP.
+// TestDutyTakesBack: the check fails on the active node, and on the second one just after the release. No node can ask for the VIP.
 func TestDutyTakesBack(t *testing.T) {
-	fail := func(f *fleet, ids ...int) {
+	fail := func(f *fleet, ids ...int) { // a holder releases the duty before the others fail
 		for _, id := range ids {
-			f.nodes[id].Healthy, f.nodes[id].absorbed = false, true
+			n := f.nodes[id]
+			n.Healthy, n.absorbed = false, true
+			if len(ids) > 1 && n.vip {
+				f.runUntil(func() bool { return !n.vip })
+			}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -51,25 +55,15 @@ func TestDutyTakesBack(t *testing.T) {
 		holders []int
 	}{
 		"the third one takes over unheard": {holders: []int{2}, play: func(f *fleet) {
-			f.cut[[2]int{2, 0}] = true
+			f.mute(2, true)
 			fail(f, 0, 1)
-		}},
-		"the third one is far, takes over unheard, and gossip misses it": {holders: []int{2}, play: func(f *fleet) {
-			first, third := f.nodes[0], f.nodes[2]
-			third.far = true
-			f.run(2 * time.Second)
-			f.cut[[2]int{2, 0}] = true
-			fail(f, 0, 1)
-			f.run(5 * time.Second)
-			i := slices.IndexFunc(first.known, func(c Candidate) bool { return c.Owner == third.Owner })
-			first.known[i].Alive = false
 		}},
 		"the third one takes over, fails, and falls silent": {holders: []int{2}, play: func(f *fleet) {
 			fail(f, 0, 1)
 			f.run(2 * time.Second)
 			fail(f, 2)
 			f.run(2 * time.Second)
-			f.cut[[2]int{2, 0}] = true
+			f.mute(2, true)
 		}},
 		"the third one takes over, and releases in vain, too": {holders: []int{2}, play: func(f *fleet) {
 			fail(f, 0, 1)
@@ -82,7 +76,13 @@ func TestDutyTakesBack(t *testing.T) {
 			f.nodes[2].Stale = true
 			fail(f, 0, 1, 2)
 		}},
-		"the third one has long been dead": {holders: []int{0}, play: func(f *fleet) {
+		"the third one has long been dead": {play: func(f *fleet) {
+			f.nodes[2].running = false
+			f.run(10 * time.Second)
+			fail(f, 0, 1)
+		}},
+		"the third one has long been dead, and a takeover runs no programs": {holders: []int{0}, play: func(f *fleet) {
+			f.rule.RunsPrograms = false
 			f.nodes[2].running = false
 			f.run(10 * time.Second)
 			fail(f, 0, 1)
@@ -96,7 +96,8 @@ func TestDutyTakesBack(t *testing.T) {
 		"the third one recovers unheard": {holders: []int{2}, play: func(f *fleet) {
 			fail(f, 2)
 			f.run(3 * time.Second)
-			f.cut[[2]int{2, 0}], f.nodes[2].Healthy = true, true
+			f.mute(2, true)
+			f.nodes[2].Healthy = true
 			f.run(700 * time.Millisecond)
 			fail(f, 0, 1)
 		}},
@@ -104,25 +105,28 @@ func TestDutyTakesBack(t *testing.T) {
 			f.nodes[0].frozen = true
 			fail(f, 0, 1, 2)
 			f.run(time.Second)
-			f.cut[[2]int{1, 0}], f.nodes[1].Healthy = true, true
+			f.mute(1, true)
+			f.nodes[1].Healthy = true
 			f.run(5 * time.Second)
 			f.nodes[0].frozen = false
 		}},
 		"the third one was gone, is heard for a moment, and takes over unheard": {holders: []int{2}, play: func(f *fleet) {
 			fail(f, 2)
-			f.cut[[2]int{2, 0}] = true
+			f.mute(2, true)
 			f.run(10 * time.Second)
-			f.nodes[0].frozen, f.cut[[2]int{2, 0}] = true, false
+			f.nodes[0].frozen = true
+			f.mute(2, false)
 			fail(f, 0, 1)
 			f.run(2 * time.Second)
-			f.cut[[2]int{2, 0}], f.nodes[2].Healthy = true, true
+			f.mute(2, true)
+			f.nodes[2].Healthy = true
 			f.run(5 * time.Second)
 			f.nodes[0].frozen = false
 		}},
-		"a freeze lasts too long": {play: func(f *fleet) {
+		"a freeze lasts long": {holders: []int{0}, play: func(f *fleet) {
 			f.nodes[0].frozen = true
 			fail(f, 0, 1, 2)
-			f.run(f.rule.takeBackWithin())
+			f.run(time.Minute)
 			f.nodes[0].frozen = false
 		}},
 		"the duty has moved in circles, and a node recovers": {holders: []int{1}, play: func(f *fleet) {
@@ -133,7 +137,7 @@ func TestDutyTakesBack(t *testing.T) {
 		}},
 	} {
 		for seed := range uint64(20) {
-			f := newFleet(t, seed, 3, DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, TakesBack: true})
+			f := newFleet(t, seed, 3, DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, TakesBack: true, RunsPrograms: true})
 			f.routed = true
 			f.run(10 * time.Second)
 			c.play(f)
@@ -145,24 +149,5 @@ func TestDutyTakesBack(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// TestDutyAwaitsRareHeartbeats: the third node has failed before, and repeats that only every 12 s.
-func TestDutyAwaitsRareHeartbeats(t *testing.T) {
-	f := newFleet(t, 1, 3, DutyRule{TakeoverAfter: 2 * time.Minute, ActivateTimeout: 8 * time.Second, TakesBack: true})
-	first, second, third := f.nodes[0], f.nodes[1], f.nodes[2]
-	third.Healthy = false
-	f.run(5 * time.Minute)
-	f.send(third)
-	f.run(100 * time.Millisecond)
-	first.Healthy, first.absorbed, second.Healthy = false, true, false
-	f.run(5 * time.Second)
-	if pause := first.state.Wake.Sub(f.now); first.vip || pause > takeBackLook {
-		t.Errorf("it has the VIP: %v; its next step is in %v", first.vip, pause)
-	}
-	f.run(20 * time.Second)
-	if !first.vip {
-		t.Errorf("no node has the VIP\n%s", strings.Join(f.log, "\n"))
 	}
 }

@@ -1,0 +1,137 @@
+package gossip
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/catalog"
+)
+
+// A heartbeat alone proves nothing: it can have waited, and its sender can be deaf. Only a round trip shows that a node
+// works. So each heartbeat echoes the latest one of its receiver, and vouches for the sender's round trips with other nodes.
+
+// Trips is what round trips show of a node.
+type Trips struct {
+	// Direct is the time of its latest round trip with this node, Proved that with any node; zero: there was none.
+	Direct, Proved time.Time
+	// Named is the version of its record set by then.
+	Named uint64
+	// Echoed is the latest heartbeat of this node that it has answered.
+	Echoed Sent
+	// Company is its [Gossip.Company], 0 from an earlier release.
+	Company uint64
+}
+
+// Sent is when this node sent a heartbeat, and the version of its record set then.
+type Sent struct {
+	At              time.Time
+	Version, number uint64
+}
+
+// trips is what this node remembers for the round trips with another one.
+type trips struct {
+	Trips
+	since time.Time // of the direct ones without a gap
+	open  []Sent    // the heartbeats that it may yet echo, the oldest first
+}
+
+const (
+	// maxVouches keeps a heartbeat within one packet.
+	maxVouches = 16
+	// echoWithin is how many intervals an echo may take until it proves less than its arrival: one for each direction.
+	echoWithin = 2
+	// stoodStill is the company of a process that may just have been replaced.
+	stoodStill = 1
+)
+
+// noteSent remembers a heartbeat until its echo would prove nothing.
+func (h *heartbeats) noteSent(to catalog.Owner, s Sent) {
+	t, oldest := h.trips[to], s.At.Add(-2*h.patience(to))
+	t.open = append(slices.DeleteFunc(t.open, func(o Sent) bool { return o.At.Before(oldest) }), s)
+	h.trips[to] = t
+}
+
+// noteEcho takes the round trip that a heartbeat completes.
+func (h *heartbeats) noteEcho(b heartbeat, now time.Time) {
+	t, patience := h.trips[b.from], h.patience(b.from)
+	i := slices.IndexFunc(t.open, func(s Sent) bool { return s.number == b.echo })
+	if i < 0 || len(b.hears) == 0 || b.hears[0].id != h.process {
+		return
+	}
+	t.open = t.open[i:]
+	if !b.undecided || b.company != 0 { // otherwise it may yet yield without asking
+		t.Echoed = t.open[0]
+	}
+	at := now.Add(min(0, t.open[0].At.Sub(now)+echoWithin*patience/silentAfter))
+	if at.Sub(t.Direct) >= patience/2 {
+		t.since = at
+	}
+	t.Direct = at.Add(min(b.pause, restartPause))
+	h.trips[b.from] = t
+}
+
+// noteTrips takes what a heartbeat proves, and reports whether it shows a node that was late. sent is by our clock.
+func (h *heartbeats) noteTrips(b heartbeat, sent, now time.Time) (isBack bool) {
+	prove := func(v vouch, at time.Time) {
+		t, late := h.trips[v.node], h.patience(v.node)/2
+		if at.After(t.Proved) {
+			isBack = isBack || now.Sub(t.Proved) >= late && now.Sub(at) < late
+			t.Proved = at
+		}
+		if v.named >= t.Named || v.node == b.from {
+			t.Named, t.Company = v.named, v.company
+		}
+		h.trips[v.node] = t
+	}
+	h.noteEcho(b, now)
+	sender := vouch{node: b.from, named: b.set.revision().Version, company: b.company}
+	prove(sender, h.trips[b.from].Direct)
+	for _, v := range b.vouches {
+		prove(sender, sent.Add(min(b.pause, restartPause)-v.ago))
+		if h.to[v.node] != nil && v.node != h.self {
+			prove(v, sent.Add(-v.ago))
+		}
+	}
+	return isBack
+}
+
+// vouches returns the recent round trips with other nodes than the receiver.
+func (h *heartbeats) vouches(to catalog.Owner, now time.Time) (all []vouch) {
+	for o := range h.wanted {
+		o = o.Unmap()
+		if t := h.trips[o]; o != to && now.Sub(t.Direct) < h.patience(o)/2 && len(all) < maxVouches {
+			all = append(all, vouch{o, max(0, now.Sub(t.Direct)), t.Named, t.Company})
+		}
+	}
+	return all
+}
+
+// Company returns a number that rises with each node that this one has reached without a gap for as long as
+// a takeover needs. So after a partition, it still shows how large each side was. It is lowest after a start or standstill.
+func (g *Gossip) Company() uint64 {
+	g.heartbeats.mu.Lock()
+	defer g.heartbeats.mu.Unlock()
+	return g.heartbeats.company(time.Now())
+}
+
+func (h *heartbeats) company(now time.Time) uint64 {
+	n := uint64(stoodStill + 1)
+	for o := range h.wanted {
+		o = o.Unmap()
+		r, patience := h.to[o], h.patience(o)
+		if r != nil && (r.hasGap(now) || now.Sub(cmp.Or(r.woke, h.started)) < patience) {
+			return stoodStill
+		}
+		if t := h.trips[o]; now.Sub(t.Direct) < patience/2 && now.Sub(t.since) >= patience {
+			n++
+		}
+	}
+	return n
+}
+
+// hasGap reports whether this process has stood still since its last heartbeat, for almost as long as the node waits.
+func (r *receiver) hasGap(now time.Time) bool {
+	gap := max(now.Sub(r.sent), now.Round(0).Sub(r.sent.Round(0))) // during a suspend only the wall clock advances
+	return !r.sent.IsZero() && gap > silentAfter*r.every*3/4
+}
