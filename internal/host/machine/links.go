@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"murakumo/internal/lib/netio"
@@ -19,7 +20,7 @@ func WatchLinks(ctx context.Context, changed func()) {
 		if reports, err := netio.OpenReports(unix.RTMGRP_LINK, noPort); err == nil {
 			stop := context.AfterFunc(ctx, func() { reports.Close() })
 			changed() // what has happened without a socket
-			_ = reports.Each(func(uint16, []byte) { changed() })
+			_ = reports.Each(onNewFlags(changed))
 			stop()
 			reports.Close()
 		}
@@ -28,6 +29,22 @@ func WatchLinks(ctx context.Context, changed func()) {
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+// onNewFlags returns a reader of reports about interfaces that calls changed only if one has come, has gone, or has
+// other flags. The kernel also reports each write of a setting, and each refresh of virtual IPs has one.
+func onNewFlags(changed func()) func(kind uint16, body []byte) {
+	flags := map[int32]uint32{}
+	return func(kind uint16, body []byte) {
+		link := nl.DeserializeIfInfomsg(body)
+		before, known := flags[link.Index]
+		if flags[link.Index] = link.Flags; kind == unix.RTM_DELLINK {
+			delete(flags, link.Index)
+		} else if known && before == link.Flags {
+			return
+		}
+		changed()
 	}
 }
 

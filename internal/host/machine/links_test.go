@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/testkit/needs"
@@ -34,6 +36,28 @@ func TestWatchLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	await("a new interface")
+}
+
+// Each call costs a look at all services.
+func TestSettingsOfLinksAreNoChange(t *testing.T) {
+	calls := 0
+	read := onNewFlags(func() { calls++ })
+	for i, report := range []struct {
+		kind  uint16
+		flags uint32
+		calls int
+	}{
+		{unix.RTM_NEWLINK, unix.IFF_UP | unix.IFF_RUNNING, 1},
+		{unix.RTM_NEWLINK, unix.IFF_UP | unix.IFF_RUNNING, 1},
+		{unix.RTM_NEWLINK, unix.IFF_UP, 2},
+		{unix.RTM_DELLINK, unix.IFF_UP, 3},
+		{unix.RTM_NEWLINK, unix.IFF_UP, 4},
+	} {
+		link := nl.IfInfomsg{IfInfomsg: unix.IfInfomsg{Index: 2, Flags: report.flags}}
+		if read(report.kind, link.Serialize()); calls != report.calls {
+			t.Errorf("%d calls after report %d, want %d", calls, i, report.calls)
+		}
+	}
 }
 
 func TestLoopbackIsDown(t *testing.T) {

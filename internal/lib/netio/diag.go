@@ -17,7 +17,8 @@ const (
 	sockDestroy    = 21
 	sizeofDiagID   = 48 // ports, addresses, interface and cookie of a socket
 	diagUID        = 64 // where a response has the user of a socket
-	diagBytecode   = 1  // attribute: a filter that the kernel runs
+	diagInode      = 68
+	diagBytecode   = 1 // attribute: a filter that the kernel runs
 	diagJump       = 1
 	diagLocalAddr  = 7
 	// diagStates has all states of a connection but TIME_WAIT, FIN_WAIT2 and CLOSE: there, the peer knows that it has ended.
@@ -113,23 +114,28 @@ func listConnections(fd int, filter []byte, uid int) (found [][]byte, err error)
 	return found, nil
 }
 
-// Listening returns the addresses at which the programs of this machine accept TCP connections. Unlike for
-// /proc/net/tcp, the kernel does not walk through its table of connections, which takes milliseconds.
+// Listening returns the addresses at which the programs of this machine accept TCP connections.
 func Listening() (all []netip.AddrPort, err error) {
+	err = EachListener(func(at netip.AddrPort, _ uint32) { all = append(all, at) })
+	return all, err
+}
+
+// EachListener passes each socket of this machine that accepts TCP connections. Unlike for
+// /proc/net/tcp, the kernel does not walk through its table of connections, which takes milliseconds.
+func EachListener(take func(at netip.AddrPort, inode uint32)) error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
-		return nil, os.NewSyscallError("socket", err)
+		return os.NewSyscallError("socket", err)
 	}
 	defer unix.Close(fd)
-	err = eachSocket(fd, diagListening, nil, func(socket []byte) {
+	return eachSocket(fd, diagListening, nil, func(socket []byte) {
 		family, port, local := socket[0], binary.BigEndian.Uint16(socket[4:]), socket[8:]
 		address := netip.AddrFrom4([4]byte(local))
 		if family == unix.AF_INET6 {
 			address = netip.AddrFrom16([16]byte(local)).Unmap()
 		}
-		all = append(all, netip.AddrPortFrom(address, port))
+		take(netip.AddrPortFrom(address, port), binary.NativeEndian.Uint32(socket[diagInode:]))
 	})
-	return all, err
 }
 
 // eachSocket passes the inet_diag_msg of each TCP socket that has one of some states. A filter, if there is one, has to accept it.
@@ -155,7 +161,7 @@ func eachSocket(fd int, states uint32, filter []byte, take func(socket []byte)) 
 				return nil
 			case kind == unix.NLMSG_ERROR:
 				return fmt.Errorf("list connections: %w", errorOf(body))
-			case kind == tcpDiagGetSock && len(body) >= diagUID+4:
+			case kind == tcpDiagGetSock && len(body) >= diagInode+4:
 				take(body)
 			}
 		}

@@ -8,7 +8,8 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
+
+	"murakumo/internal/lib/netio"
 )
 
 // Server is a socket that accepts TCP connections. A program that starts again has another one.
@@ -25,15 +26,9 @@ func (s Server) Accepts(to netip.AddrPort) bool {
 // file returns the name of the socket among the open files of a process.
 func (s Server) file() string { return "socket:[" + s.Inode + "]" }
 
-// Servers returns those of this host.
+// Servers returns those of this host, or none if the kernel does not list them.
 func Servers() (all []Server) {
-	for _, l := range sockets("tcp") {
-		_, digits, _ := strings.Cut(l.local, ":")
-		port, _ := strconv.ParseUint(digits, 16, 16) // addressWith compares it
-		if address, isValid := addressWith(l.local, uint16(port)); isValid {
-			all = append(all, Server{netip.AddrPortFrom(address, uint16(port)), l.inode})
-		}
-	}
+	_ = netio.EachListener(func(at netip.AddrPort, inode uint32) { all = append(all, Server{at, fmt.Sprint(inode)}) })
 	return all
 }
 

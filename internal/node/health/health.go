@@ -211,11 +211,13 @@ func onThisHost(vips []config.VIP, has func(netip.Addr) bool, listens func(netip
 // may still run.
 func isFirstStart(name *catalog.Name) bool {
 	isSingle := false
-	for _, e := range slices.Concat(name.Entries(), name.Hidden()) {
-		if e.Activated > 0 && e.Acted >= e.Activated {
-			return false
+	for _, entries := range [...][]catalog.Entry{name.Entries(), name.Hidden()} { // without a copy: each check comes here
+		for _, e := range entries {
+			if e.Activated > 0 && e.Acted >= e.Activated {
+				return false
+			}
+			isSingle = isSingle || e.Candidate().Single
 		}
-		isSingle = isSingle || e.Candidate().Single
 	}
 	return isSingle
 }
