@@ -48,7 +48,11 @@ func instead(ctx context.Context, address string) string {
 	if !changes || err != nil || notNumber != nil {
 		return address
 	}
-	all, _ := resolver.LookupNetIP(ctx, "ip", host) // dial returns the error
+	literal, err := netip.ParseAddr(host)
+	all := []netip.Addr{literal.WithZone("")} // as the resolver returns it
+	if err != nil {
+		all, _ = resolver.LookupNetIP(ctx, "ip", host) // dial returns the error
+	}
 	for _, ip := range all {
 		from := netip.AddrPortFrom(ip.Unmap(), uint16(number))
 		if to := service(from); to != from {

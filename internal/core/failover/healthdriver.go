@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -145,9 +146,19 @@ func begin(ctx context.Context, rule HealthRule, check func(context.Context) err
 	ctx, a.cancel = context.WithTimeout(ctx, rule.Timeout)
 	go func() {
 		defer ended()
+		growStack()
 		a.result <- check(ctx)
 	}()
 	return a
+}
+
+// growStack makes room for a check while the stack of its goroutine is still empty. The runtime adjusts each
+// frame when a stack grows: in the depth of a dial, that is a tenth of the CPU time of a TCP check.
+//
+//go:noinline
+func growStack() {
+	var room [4 << 10]byte
+	runtime.KeepAlive(&room)
 }
 
 // end cancels the attempt.
