@@ -111,10 +111,7 @@ func (c Congestion) After(s Status, now time.Time) Congestion {
 	if c.showsCommit(s) {
 		c.committedAt = now
 	}
-	c.errors = c.errors.after(s.Clients.Errors, s.Writable && c.hasCommitted(s), now)
-	if c.explainsErrors(s) {
-		c.errors.explain(now)
-	}
+	c.errors = c.errors.after(s.Clients.Errors, s.Writable && c.hasCommitted(s), c.explainsErrors(s), now)
 	clients, isFull := s.Clients, s.Clients.Full != ""
 	c.Clients = clients
 	c.unacknowledged = c.unacknowledged.after(s.PendingAcks != "" && s.PendingAcks == c.pendingAcks, c.polledAt)

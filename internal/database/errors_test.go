@@ -14,15 +14,15 @@ import (
 // no errors. E is a poll after which the errors are a problem.
 func TestErrors(t *testing.T) {
 	for name, test := range map[string]struct{ polls, want string }{
-		"errors take the place of writes":         {"wwwweeeeeww", ".......EEE."},
-		"the repair falls between two polls":      {"wwwweeeeb...", ".......EEEE."},
+		"errors take the place of writes":         {"wwwweeeeewww", ".......EEEE."},
+		"the repair falls between two polls":      {"wwwweeeebww", ".......EEE."},
 		"the last writes overlap the errors":      {"wwwwbeeee", ".......EE"},
 		"the counter lags for a poll":             {"wwwwee.eee", ".......EEE"},
 		"a count is missing":                      {"wwwweeee?ee", ".......EEEE"},
 		"a job writes something else":             {"wwwweeeeebeeweee", ".......EEEEEEEEE"},
 		"some clients write again":                {"wwwweeeebebebe", ".......EEEEE.."},
 		"the clients try again later and later":   {"wwwweeee.....1..........", ".......EEEEEEEEEEEEEEEE."},
-		"the fault returns":                       {"wwwweeeewwweeee", ".......EE.....E"},
+		"the fault returns":                       {"wwwweeeewwweeee", ".......EEE....E"},
 		"a pool rolls back each read":             {"wbbbbbbbeeeeee", ".............."},
 		"a user logs in, and then only reads":     {"......beeeeeeee", "..............."},
 		"reads that roll back follow a job again": {"..eee....wwwweeeee", ".................."},
@@ -40,7 +40,6 @@ func TestErrors(t *testing.T) {
 		"rare errors outlast a full server":       {"wwwweeee...e...f...e...e...e", ".......EEEEEEEEE.......EEEEE"},
 		"errors are normal at a full server":      {"wwwwFFFFFFFFFFeeeeeeee", "......................"},
 		"a read-only server keeps no error":       {"wwww1RRRRRRRRRRRReeeeeee", "........................"},
-		"one error after a read-only time":        {"wwwwrrrrrrrr....1....", "....................."},
 		"writes resume beside errors":             {"wwwwrrrrrrrr.bbbww", ".................."},
 		"a short fault makes no errors normal":    {"wwwwrwwwwwweeeee", "..............EE"},
 	} {

@@ -1,10 +1,10 @@
 package availability
 
 import (
-	"slices"
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/window"
 )
 
 // This file finds a service that fails a share of its requests. Each test that succeeds makes it up again.
@@ -12,24 +12,23 @@ import (
 // GlitchWindow is how long a glitch counts.
 const GlitchWindow = 30 * time.Second
 
-// Glitches are the recent times at which tests of one host failed between two that succeeded.
+var recentGlitches = window.Rule{Quiet: GlitchWindow, Span: GlitchWindow}
+
+// Glitches counts how often tests of one host have lately failed between two that succeeded.
 type Glitches struct {
-	times []time.Time
+	recent window.Window
 	// Error is that of the latest one.
 	Error string
 }
 
 // Add notes a glitch.
 func (g *Glitches) Add(at time.Time, failure string) {
-	g.times, g.Error = append(g.recent(at), at), failure
+	g.recent.Bad(recentGlitches, 1, at, at)
+	g.Error = failure
 }
 
 // Count returns how many still count.
-func (g *Glitches) Count(now time.Time) int { return len(g.recent(now)) }
-
-func (g *Glitches) recent(now time.Time) []time.Time {
-	return slices.DeleteFunc(slices.Clone(g.times), func(at time.Time) bool { return now.Sub(at) >= GlitchWindow })
-}
+func (g *Glitches) Count(now time.Time) int { return g.recent.Read(recentGlitches, now).Bad }
 
 // glitches returns a warning if the tests have more of them than one hiccup of the service and one lost packet
 // explain. It stays until none counts. Fewer are information, unless the tests have another problem, which says more.

@@ -30,7 +30,7 @@ type Problem struct {
 	Faults Faults `json:"faults,omitempty"`
 	// Run names the run of a server in which it was found; "": it is about none. It stays on its host.
 	Run string `json:"-"`
-	// Manner is a word or a few for how the backends of a listener fail, what a unit that is down does, or which
+	// Manner is a word or a few for how a listener or its backends fail, what a unit that is down does, or which
 	// upstreams fail. The journal gets another entry when it changes. It stays on its host.
 	Manner string `json:"-"`
 }

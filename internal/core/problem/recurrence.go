@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"murakumo/internal/lib/window"
 )
 
 // This file remembers faults that come and go. A look between two of their visits would find all well.
@@ -23,12 +25,11 @@ type Recurrence struct {
 	Since                      time.Time
 }
 
-const (
-	// QuietTime is how long a fault has to stay away. The slowest looks are 20 s apart.
-	QuietTime = time.Minute
-	// recurringVisits is how often a fault has to come until it counts as recurring.
-	recurringVisits = 3
-)
+// QuietTime is how long a fault has to stay away. The slowest looks are 20 s apart.
+const QuietTime = time.Minute
+
+// recurs is for the looks at one fault. Those that find it are bad.
+var recurs = window.Rule{Runs: 3, Quiet: QuietTime}
 
 // Recurrences remembers the problems of the latest looks. The zero value has seen none. Its methods
 // may be called at the same time.
@@ -37,14 +38,12 @@ type Recurrences struct {
 	seen map[Key]visits
 }
 
-// visits are the times at which a fault was there, without a quiet time between them.
+// visits are the looks since a fault was first there.
 type visits struct {
-	latest      Problem
-	first, last time.Time
-	count       int
-	present     bool // at the latest look
-	runs        int  // how many runs of a server have had the fault
-	outdated    bool // the latest of them has ended
+	latest     Problem
+	looks      window.Window
+	serverRuns int  // how many runs of a server have had the fault
+	outdated   bool // the latest of them has ended
 }
 
 // Update takes the problems of one look, and returns an [Intermittent] for each fault that keeps
@@ -52,22 +51,23 @@ type visits struct {
 func (r *Recurrences) Update(all []Problem, now time.Time, words func(Problem) Words) (recurring []Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.seen, func(_ Key, v visits) bool { return !v.present && now.Sub(v.last) >= QuietTime })
 	next := map[Key]visits{}
-	for key, v := range r.seen {
-		if !slices.ContainsFunc(all, v.latest.goesOnAs) {
-			v.present = false
-			next[key] = v
-		}
-	}
 	for _, p := range all {
 		if p.canRecur() && len(next) < maxRaised {
 			next[p.Key()] = r.seen[p.Key()].with(p, now)
 		}
 	}
+	for key, v := range r.seen {
+		if _, isPresent := next[key]; isPresent || len(next) >= maxRaised || slices.ContainsFunc(all, v.latest.goesOnAs) {
+			continue
+		}
+		if v.looks.Good(recurs, 1, now); v.looks.IsOpen() {
+			next[key] = v
+		}
+	}
 	r.seen = next
 	for _, key := range slices.Sorted(maps.Keys(next)) {
-		if v := next[key]; v.isRecurring() {
+		if v := next[key]; v.isRecurring(now) {
 			recurring = append(recurring, v.problem(words(v.latest), now))
 		}
 	}
@@ -107,37 +107,32 @@ func (p Problem) goesOnAs(other Problem) bool {
 
 // with returns the visits after a look that has found the problem.
 func (v visits) with(p Problem, now time.Time) visits {
-	if v.count == 0 {
-		v.first = now
-	}
-	if !v.present {
-		v.count++
+	if !v.looks.Read(recurs, now).IsOpen() {
+		v = visits{}
 	}
 	if v.outdated || p.Run != v.latest.Run {
-		v.runs++
+		v.serverRuns++
 	}
-	v.outdated = false
-	v.latest = p
-	v.last = now
-	v.present = true
+	v.latest, v.outdated = p, false
+	v.looks.Bad(recurs, 1, now, now)
 	return v
 }
 
-func (v visits) isRecurring() bool {
-	if v.outdated && v.runs < recurringVisits {
+func (v visits) isRecurring(now time.Time) bool {
+	if v.outdated && v.serverRuns < recurs.Runs {
 		return false
 	}
-	hasPaused := v.count > 1 || !v.present
-	return v.count >= recurringVisits || v.latest.Flickers && hasPaused
+	looks := v.looks.Read(recurs, now)
+	return looks.IsFault || v.latest.Flickers && looks.Good > 0
 }
 
 func (v visits) problem(w Words, now time.Time) Problem {
-	last := "it is happening now"
-	if !v.present {
-		last = "last seen " + format(now.Sub(v.last)) + " ago"
+	looks, last := v.looks.Read(recurs, now), "it is happening now"
+	if !looks.IsFailing {
+		last = "last seen " + format(now.Sub(looks.LastBad)) + " ago"
 	}
-	p := Intermittent.With(Recurrence{Alias: v.latest.Alias, Fault: w.Title, Last: last, Remedy: w.Remedy, Since: v.first})
-	if v.count == 1 {
+	p := Intermittent.With(Recurrence{Alias: v.latest.Alias, Fault: w.Title, Last: last, Remedy: w.Remedy, Since: looks.Since})
+	if looks.Runs == 1 {
 		p.Title = "recent fault: {fault}"
 	}
 	return p.At(v.latest.Host)

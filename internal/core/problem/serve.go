@@ -101,11 +101,10 @@ var (
 	DomainsFail = Define[FailedQueries](Row{
 		Code: "domains-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
 		Title:  "DNS queries for many domains fail on {host}, although {upstreams} responds",
-		Reason: "{failed} of the last {forwarded} forwarded queries got an error",
+		Reason: "{failed} of the last {forwarded} forwarded queries got an error, or no response in time",
 		Remedy: "Check that this server reaches its own upstreams: it may answer only from its cache. Or a client asks for many broken names.",
 	})
-	DomainsTimeOut = DomainsFail.If("most of them time out", Row{
-		Reason: "{failed} of the last {forwarded} forwarded queries got no response in time",
+	DomainsTimeOut = DomainsFail.If("the latest of them has timed out", Row{
 		Remedy: "Look for a firewall that drops some queries, such as those with EDNS: ask that server with dig, and with dig +noedns. " + DomainsFail.Remedy,
 	})
 	UpstreamNoTCP = Define[Upstream](Row{
@@ -311,7 +310,7 @@ var (
 		Code: "backend-flaky", Kind: KindListener, Severity: Warning, Spread: Shared, MayHarm: true, EndsLate: true,
 		Title: "the backend {backend} of the listener {listener} on {host} fails its check now and then", Reason: "{detail}",
 		Remedy: "It gets clients in between, and may fail some of them. Look for that error in its log, and at its load; to keep clients away, give it weight 0 on each host, and reload. " +
-			"This warning ends then, or when 15 checks in a row have passed.",
+			"This warning ends then, or when no check has failed for 15 intervals.",
 	})
 	BackendUnverified = Define[Backend](Row{
 		Code: "backend-unverified", Kind: KindListener, Severity: Warning, Spread: Shared,

@@ -32,7 +32,7 @@ func (s *service) checkBackends(ctx context.Context, cfg *config.Proxy) {
 			c.stop()
 			<-c.done
 			delete(s.checking, b)
-			s.pool.ForgetGlitches(b)
+			s.pool.forgetChecks(b)
 			if cfg.Check == nil {
 				s.pool.NoteCheck(b, time.Now(), nil)
 				s.pool.SetHealth(b, nil)
@@ -134,6 +134,7 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 			known = true
 		}
 		s.pool.NoteCheck(b, began, err)
+		s.pool.countCheck(b, cfg, err)
 		if err != nil && !errors.Is(err, check.ErrUnknown) {
 			lastFailure = err
 		}

@@ -136,7 +136,7 @@ func TestFullBackends(t *testing.T) {
 			if strings.Join(got, ", ") != step.want {
 				t.Errorf("%s: %q, want %s", step.what, got, step.want)
 			}
-			found := s.backendProblems()
+			found := s.survey().absentBackends()
 			if slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Code == problem.BackendsFull.Code }) != step.isFull {
 				t.Errorf("%s: the problems are %v", step.what, found)
 			}
@@ -180,7 +180,7 @@ func TestUnverifiedBackends(t *testing.T) {
 			if got := s.pool.Pick(netip.Addr{}, nil); got == nil || got.Addr != backends[step.want].Addr {
 				t.Errorf("%s: a client gets %+v", step.what, got)
 			}
-			found := s.backendProblems()
+			found := s.survey().doubtfulBackends()
 			isReported := slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Code == problem.BackendUnverified.Code })
 			if step.result == check.ErrUnverified && !isReported || step.result == nil && isReported {
 				t.Errorf("%s: the problems are %v", step.what, found)

@@ -26,6 +26,11 @@
 // while there is data in it. So an idle connection costs two descriptors and about two
 // hundred bytes. Measurements: docs/decisions/0004-proxy-event-loop.md.
 //
+// # What reports
+//
+// Connections and checks are only counted. A [survey] copies the counts and states of a listener,
+// and its method problems judges them.
+//
 // # Restarts
 //
 // [Proxy.HandOver] returns the listening sockets and the open connections, and a proxy in

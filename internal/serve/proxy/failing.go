@@ -21,11 +21,6 @@ func (p *Pool) NoteCheck(b *Backend, began time.Time, err error) {
 	} else if err == nil {
 		b.passedAt = began
 	}
-	if failed && !hasOtherRole(err) {
-		b.glitches.note(err)
-	} else { // it works, although it may be full, or be a replica
-		b.glitches.note(nil)
-	}
 	b.suspect = failed
 	b.forgetIfRecovered()
 }
@@ -57,7 +52,7 @@ func (b *Backend) noteFailure(began time.Time, why error) {
 	if isRefuted := b.connectedSinceFailure.Swap(false) && b.onlyUnconnected; isRefuted || b.failingSince.IsZero() {
 		b.failingSince, b.onlyUnconnected = began, true
 	}
-	b.onlyUnconnected = b.onlyUnconnected && isUnconnected(why) && !b.elsewhere(why).IsValid()
+	b.onlyUnconnected = b.onlyUnconnected && isUnconnected(why) && !elsewhere(b.Addr, why).IsValid()
 }
 
 func (b *Backend) forgetIfRecovered() {

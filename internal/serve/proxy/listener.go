@@ -40,7 +40,7 @@ type listener struct {
 
 	noBackendLog, noDescriptorLog, badHeaderLog loglimit.Limit
 	raised                                      problem.Set
-	relapses                                    relapses
+	resets                                      resets
 	senders                                     senders
 	headerless                                  atomic.Pointer[netip.Addr] // the latest client without a valid PROXY header
 	firstSenders                                []netip.Prefix             // accept-proxy-from before any reload
@@ -68,7 +68,7 @@ func (l *listener) ended() {
 
 // connected records that a backend accepted a connection.
 func (l *listener) connected(b *Backend, began time.Time) {
-	l.relapses.served()
+	l.resets.served()
 	b.Total.Add(1)
 	b.connectedSinceFailure.Store(true)
 	b.ConnectNs.Add(int64(time.Since(began)))
@@ -94,9 +94,7 @@ func (l *listener) failed(b *Backend, began time.Time, err error) {
 func (l *listener) noBackend(client netip.AddrPort, tried int) {
 	l.rejected.Add(1)
 	if l.noBackendLog.Allow() {
-		if l.relapses.rejected(time.Now()) {
-			l.raised.Raise(problem.ClientsReset.With(l.about("")))
-		}
+		l.resets.rejected(time.Now())
 		l.log.Error("proxy client was reset: no backend accepts connections", "client", client, "tried", tried, "suppressed", l.noBackendLog.Suppressed(),
 			"problem", problem.NoBackend.Code)
 	}
@@ -104,7 +102,7 @@ func (l *listener) noBackend(client netip.AddrPort, tried int) {
 
 // badHeader logs that a client did not begin with a valid PROXY header.
 func (l *listener) badHeader(client netip.AddrPort, err error) {
-	l.senders.reset(client.Addr())
+	l.senders.reset(client.Addr(), time.Now())
 	if l.badHeaderLog.Allow() {
 		if !address.Admits(l.firstSenders, client.Addr()) { // otherwise it is a monitor or a scanner, as likely as not
 			l.headerless.Store(new(client.Addr()))

@@ -1,10 +1,6 @@
 package proxy
 
-import (
-	"time"
-
-	"murakumo/internal/core/problem"
-)
+import "time"
 
 // This file finds a backend that keeps clients waiting. They can give up long before connect-timeout
 // proves that it has failed, and a shorter cut leaves no other trace. No decision uses this.
@@ -52,12 +48,3 @@ func (p *Pool) removeOverdue(b *Backend) {
 
 // keepsWaiting reports whether a backend still counts as working, and keeps clients waiting.
 func (s State) keepsWaiting() bool { return s.Status == "up" && !s.OnTrial && !s.awaitedSince.IsZero() }
-
-// addAwaited adds such a backend.
-func (v *survey) addAwaited(b *Backend, state State) {
-	if state.keepsWaiting() {
-		v.awaited = append(v.awaited, problem.BackendAwaited.With(problem.Backend{
-			Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: v.cfg.To.Name, Backend: b.Addr.String(), Peer: b.Addr.Addr(), Since: state.awaitedSince,
-		}))
-	}
-}

@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/check"
 	"murakumo/internal/config"
 	"murakumo/internal/lib/wake"
+	"murakumo/internal/lib/window"
 )
 
 // Endpoint is a backend as the table or the file describes it.
@@ -69,13 +70,14 @@ type Backend struct {
 	latest    time.Time // when the attempt began that decided last
 	why       error     // why it is not used
 
-	fullSince       time.Time // when a check has first found it full
-	fullChecks      int       // how many checks have set it since then
-	suspect         bool      // its latest check has failed
-	passedAt        time.Time // see [State]
-	failingSince    time.Time // see [State]
-	onlyUnconnected bool      // each failure since then got no connection to the backend
-	glitches        glitches
+	fullSince       time.Time     // when a check has first found it full
+	fullChecks      int           // how many checks have set it since then
+	suspect         bool          // its latest check has failed
+	passedAt        time.Time     // see [State]
+	failingSince    time.Time     // see [State]
+	onlyUnconnected bool          // each failure since then got no connection to the backend
+	checks          window.Window // see checksAlternate
+	checkFailure    error         // the latest one
 	overdue         overdue
 	readmittedAt    time.Time // zero once it has answered; see isOnTrial
 }
@@ -121,13 +123,13 @@ func isUnconnected(err error) bool {
 }
 
 // elsewhere returns the address at which the check of a backend has failed, if that is not the backend's; else zero.
-func (b *Backend) elsewhere(err error) netip.AddrPort {
+func elsewhere(backend netip.AddrPort, err error) netip.AddrPort {
 	failed, ok := errors.AsType[*net.OpError](err)
 	if !ok || failed.Addr == nil {
 		return netip.AddrPort{}
 	}
 	at, _ := netip.ParseAddrPort(failed.Addr.String())
-	if at.Port() == b.Addr.Port() && at.Addr().WithZone("") == b.Addr.Addr().WithZone("") {
+	if at.Port() == backend.Port() && at.Addr().WithZone("") == backend.Addr().WithZone("") {
 		return netip.AddrPort{}
 	}
 	return at
@@ -329,7 +331,7 @@ func (p *Pool) Succeeded(b *Backend, began time.Time) (changed bool) {
 	switch {
 	case !b.unhealthy:
 		b.why = nil
-	case changed && isUnconnected(b.why) && !b.elsewhere(b.why).IsValid(): // that result of its check is out of date
+	case changed && isUnconnected(b.why) && !elsewhere(b.Addr, b.why).IsValid(): // that result of its check is out of date
 		b.why = errAcceptsAgain
 	}
 	return changed
@@ -454,7 +456,6 @@ type State struct {
 	FullSince time.Time
 
 	failure    error // the error that Why has in words
-	flaky      error // see [glitches.flaky]
 	unverified error // why its check cannot verify its certificate, or nil
 
 	awaitedSince time.Time // see [Backend.awaitedSince]
@@ -464,8 +465,12 @@ type State struct {
 func (p *Pool) State(b *Backend) State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.state(b)
+}
+
+func (p *Pool) state(b *Backend) State {
 	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
-	s.flaky, s.awaitedSince = b.glitches.flaky(), b.awaitedSince()
+	s.awaitedSince = b.awaitedSince()
 	if errors.Is(b.full, check.ErrUnverified) {
 		s.unverified = b.full
 	}
@@ -488,7 +493,7 @@ func (p *Pool) State(b *Backend) State {
 		return s
 	}
 	if b.why != nil && (b.why != errUntried || s.OnTrial) {
-		s.Why, s.Refuses = b.why.Error(), errors.Is(b.why, syscall.ECONNREFUSED) && !b.elsewhere(b.why).IsValid()
+		s.Why, s.Refuses = b.why.Error(), errors.Is(b.why, syscall.ECONNREFUSED) && !elsewhere(b.Addr, b.why).IsValid()
 		s.failure = b.why
 	}
 	if single, ok := b.why.(unconfirmed); ok {

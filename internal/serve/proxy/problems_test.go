@@ -122,22 +122,26 @@ func TestOnlyBackups(t *testing.T) {
 func TestFlakyBackend(t *testing.T) {
 	results := map[rune]error{'x': errors.New("status 502"), 'r': check.ErrReplica}
 	for checks, want := range map[string][]string{
-		".x..xx....x.":          {"backend-flaky 502"},
-		".x.x.x..............":  {"backend-flaky 502"},
-		".x.x.x...............": nil,
-		".x.x.x.xxxxx.":         nil,
-		".xxxx...x.":            nil,
-		".x.x...............x.": nil,
-		".r.r.r.":               nil,
+		".x..xx....x.":                    {"backend-flaky 502"},
+		".x.x.x.............":             {"backend-flaky 502"},
+		".x.x.x..............":            nil,
+		".x.x." + strings.Repeat("x", 50): nil,
+		".xxxx...x.":                      nil,
+		".x.x...............x.":           nil,
+		".r.r.r.":                         nil,
 	} {
 		t.Run(checks, func(t *testing.T) {
-			s := newService(config.Proxy{Name: "web", MaxConns: 1}, Options{Log: slog.New(slog.DiscardHandler)}, nil)
-			s.populate()
-			s.pool.Update(endpoints(1, 1))
-			for _, result := range checks {
-				s.pool.NoteCheck(s.pool.Backends()[0], time.Now(), results[result])
-			}
-			problemtest.Want(t, s.problems, want...)
+			synctest.Test(t, func(t *testing.T) {
+				cfg := config.Proxy{Name: "web", MaxConns: 1, CheckInterval: time.Second}
+				s := newService(cfg, Options{Log: slog.New(slog.DiscardHandler)}, nil)
+				s.populate()
+				s.pool.Update(endpoints(1, 1))
+				for _, result := range checks {
+					s.pool.countCheck(s.pool.Backends()[0], &cfg, results[result])
+					time.Sleep(cfg.CheckInterval)
+				}
+				problemtest.Want(t, s.problems, want...)
+			})
 		})
 	}
 }

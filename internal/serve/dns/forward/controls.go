@@ -1,105 +1,72 @@
 package forward
 
 import (
-	"cmp"
 	"hash/maphash"
+	"time"
 
 	"github.com/miekg/dns"
+
+	"murakumo/internal/lib/window"
 )
 
-// This file sends control queries, and sums up what they have got. outcomes.go says when and why.
-
-// control is one control query.
-type control struct {
-	sent     int64
-	result   controlResult
-	isUseful bool // its response would serve a client
-	// isAside keeps its fate out of the health of its upstream, and so from the clients of other suffixes.
-	isAside bool
-}
-
-func (fl *flight) isAside() bool { return fl.control != nil && fl.control.isAside }
-
-type controlResult uint8
+// Errors for clients do not show what is to blame, because their names may be broken. So while
+// clients get errors, the upstreams get control queries for the SOA of the suffix, which no client
+// has chosen.
 
 const (
-	controlOpen controlResult = iota
-	controlPassed
-	controlFailed
+	// controlInterval is the least time between two control queries. One that has no useful response
+	// until the next one has failed, so they are counted in the order of sending.
+	controlInterval = 500 * time.Millisecond
+	controlsQuiet   = 15 * time.Second
 )
 
-// resultOfControl judges a response. REFUSED passes: some upstreams resolve the names of clients, but not their zone.
-func resultOfControl(rcode int) controlResult {
-	if rcode == dns.RcodeServerFailure {
-		return controlFailed
-	}
-	return controlPassed
+// controlsAlternate is for an upstream that answers only at times. A single outage is one run.
+var controlsAlternate = window.Rule{Runs: 2, Quiet: controlsQuiet, Span: outcomeWindow}
+
+// control counts the control queries that one upstream gets for one suffix.
+type control struct {
+	results   window.Window
+	hasPassed bool // the latest one, which is not counted yet
+	isSent    bool // there is such a query
 }
 
-// controls has the latest control queries to an upstream. They are in the order of sending, because failures take longer.
-type controls struct {
-	ring   [outcomeWindow / controlInterval]control
-	latest int
-}
+// isAside reports whether the fate of a flight stays out of the health of its upstream. A control
+// query for one suffix must not take the upstream from the clients of another.
+func (fl *flight) isAside() bool { return fl.control != nil && fl.group.sharesUpstream }
 
-// sendControl sends an upstream a control query, if one is due.
-func (f *Forwarder) sendControl(u *upstream, g *group, now int64, o *outbox) {
-	c := &u.controls
-	if now-c.ring[c.latest].sent < int64(controlInterval) || u.health.loopUntil > now {
+// sendControls counts the latest control queries of a group and sends the next ones, if they are due.
+func (f *Forwarder) sendControls(g *group, now int64, o *outbox) {
+	if now-g.lastControls < int64(controlInterval) || !g.outcomes.some.IsOpen() || f.closed {
 		return
 	}
-	c.latest = (c.latest + 1) % len(c.ring)
-	c.ring[c.latest] = control{sent: now}
-	if key := u.home.zoneQuery(); key.n > 0 {
-		key.setQuestion(dns.TypeSOA, g.outcomes.failedBits&bitEDNS) // a firewall may drop only queries with EDNS
-		f.startControl(&c.ring[c.latest], u, &key, g, o)
+	// Without any answer, an upstream that has only this suffix counts as down, and gets no more queries.
+	isUnexplained := g.sharesUpstream || isRecent(g.outcomes.lastSuccess, now, outcomeWindow)
+	if !isUnexplained || !g.outcomes.some.Read(someFail, f.timeOf(now)).IsFault {
+		return
+	}
+	sent, key := f.timeOf(g.lastControls), g.zoneQuery()
+	if g.lastControls = now; key.n == 0 {
+		return
+	}
+	key.setQuestion(dns.TypeSOA, g.outcomes.failedBits&bitEDNS) // a firewall may drop only queries with EDNS
+	for i, u := range g.upstreams {
+		c := &g.controls[i]
+		if c.hasPassed {
+			c.results.Good(controlsAlternate, 1, sent)
+		} else if c.isSent {
+			c.results.Bad(controlsAlternate, 1, sent, sent)
+		}
+		if c.isSent, c.hasPassed = true, false; u.health.loopUntil <= now {
+			fl := f.newFlight(&key, maphash.Bytes(f.seed, key.bytes()), g, nil, now, 0)
+			fl.order, fl.control = append(fl.order, u), c
+			f.advance(fl, now, o)
+		}
 	}
 }
 
-// startControl sends a query whose response only c gets.
-func (f *Forwarder) startControl(c *control, u *upstream, key *queryKey, g *group, o *outbox) {
-	fl := f.newFlight(key, maphash.Bytes(f.seed, key.bytes()), g, nil, c.sent, 0)
-	fl.order, fl.control = append(fl.order, u), c
-	f.advance(fl, c.sent, o)
-}
-
-// controlSummary is what the recent control queries to an upstream have got.
-type controlSummary struct {
-	anyPassed                 bool
-	relapses                  int
-	firstFailure, lastFailure int64 // when they were sent
-}
-
-func (c *controls) summary(now int64) (s controlSummary) {
-	var previous controlResult
-	for i := range c.ring {
-		q := c.ring[(c.latest+1+i)%len(c.ring)]
-		if q.result == controlOpen || now-q.sent > int64(outcomeWindow) {
-			continue
-		}
-		if q.result == controlPassed {
-			s.anyPassed = true
-		} else {
-			s.firstFailure, s.lastFailure = cmp.Or(s.firstFailure, q.sent), q.sent
-		}
-		if previous == controlPassed && q.result == controlFailed {
-			s.relapses++
-		}
-		previous = q.result
+// recordControl takes the response to a control query.
+func (fl *flight) recordControl(r *response) {
+	if fl.start == fl.group.lastControls {
+		fl.control.hasPassed = !r.isReferral() && !isUnhelpful(r.rcode)
 	}
-	return s
-}
-
-// unreliable returns the upstreams that answer only at times, and since when all of them do.
-// It returns none if the group has a reliable one.
-func (g *group) unreliable(now int64) (all []string, since int64) {
-	for _, u := range g.upstreams {
-		switch s := u.controls.summary(now); {
-		case s.relapses >= minRelapses && now-s.lastFailure < int64(controlsQuiet):
-			all, since = append(all, u.String()), max(since, s.firstFailure)
-		case s.anyPassed:
-			return nil, 0
-		}
-	}
-	return all, since
 }

@@ -3,6 +3,7 @@
 //	f := forward.New(log, wg.Go)
 //	routes := f.Route(cfg.Resolvers, cfg.Cache, nil)
 //	go f.Run(ctx)
+//	go f.Watch(ctx)
 //
 //	q := &forward.Query{Client: forward.Client{Format: format, From: from, To: responder}}
 //	if q.SetQuestion(name, qtype, ad, routes) {
@@ -23,4 +24,8 @@
 //
 // No caller ever waits. Forwarder.Run handles everything that depends on time: the next upstream, stale responses,
 // SERVFAIL. docs/decisions/0005-forwarder.md explains the design.
+//
+// # Problems
+//
+// Queries are only counted. Forwarder.survey copies the counts and states, and survey.problems judges them.
 package forward

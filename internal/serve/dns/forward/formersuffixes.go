@@ -6,7 +6,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/window"
 )
 
 // This file notices clients of a suffix that a reload has removed. Their queries now go to upstreams that work,
@@ -25,7 +25,7 @@ type formerSuffix struct {
 	name      []byte // in wire form
 	upstreams []*upstream
 	removed   int64
-	misses    misses
+	misses    window.Window
 }
 
 // noteFormer takes the suffixes before and after a reload. The caller holds mu.
@@ -33,7 +33,7 @@ func (f *Forwarder) noteFormer(old []*group, present []string) {
 	f.former = slices.DeleteFunc(f.former, func(s *formerSuffix) bool { return slices.Contains(present, s.suffix) })
 	if hasNewRoute := slices.ContainsFunc(f.groups, func(g *group) bool { return !slices.Contains(old, g) }); hasNewRoute {
 		for _, s := range f.former {
-			s.misses = misses{} // that may be the repair
+			s.misses = window.Window{} // that may be the repair
 		}
 	}
 	for _, g := range old {
@@ -64,20 +64,7 @@ func (f *Forwarder) recordFormer(fl *flight, r *response, now int64) {
 	f.former = slices.DeleteFunc(f.former, func(s *formerSuffix) bool { return r.answered && s.had(fl) })
 	for _, s := range f.former {
 		if isDenied := r.rcode == dns.RcodeNameError || r.rcode == dns.RcodeRefused; isDenied && s.had(fl) {
-			s.misses.add(fl, now, now+int64(r.lifetime()))
+			f.countMiss(&s.misses, fl, r, now)
 		}
 	}
-}
-
-// lostSuffixes returns a problem for each former suffix whose names have been denied lately. The caller holds mu.
-func (f *Forwarder) lostSuffixes(now int64) (all []problem.Problem) {
-	f.former = slices.DeleteFunc(f.former, func(s *formerSuffix) bool { return now-s.removed > int64(rememberFormer) })
-	for _, s := range f.former {
-		if s.misses.areMany(now) {
-			p := problem.SuffixLost.With(problem.FormerSuffix{Suffix: s.suffix})
-			p.Since = f.epoch.Add(time.Duration(s.misses.since))
-			all = append(all, p)
-		}
-	}
-	return all
 }

@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/lib/histogram"
 	"murakumo/internal/lib/loglimit"
 	"murakumo/internal/lib/wake"
+	"murakumo/internal/lib/window"
 	"murakumo/internal/serve/dns/wire"
 )
 
@@ -117,8 +118,9 @@ type upstream struct {
 	lowerCaseUntil, withoutEDNSUntil int64
 	lastKnownQuery                   int64 // when probeKnownQuery queried it last; 0: never
 	logLimit                         loglimit.Limit
-	controls                         controls
-	streamFailures                   streamFailures
+	// streams counts the queries that have needed TCP, and lastStream is when it last responded there.
+	streams    window.Window
+	lastStream int64
 }
 
 // New returns a forwarder. spawn starts a goroutine; the caller waits for these after Run.
@@ -137,6 +139,9 @@ func New(log *slog.Logger, spawn func(func())) *Forwarder {
 
 // now returns the nanoseconds since a second before New, so it is never 0.
 func (f *Forwarder) now() int64 { return int64(time.Since(f.epoch)) }
+
+// timeOf returns the time of a result of now.
+func (f *Forwarder) timeOf(ns int64) time.Time { return f.epoch.Add(time.Duration(ns)) }
 
 // Cached returns the response to a query from the cache, in buf when it fits. It returns nil when the query has to be
 // forwarded.
@@ -248,7 +253,7 @@ func (f *Forwarder) enqueue(q *Query, now int64, o *outbox) *wire.ExtendedError 
 		}
 	}
 	if len(fl.order) == 0 {
-		f.recordOutcome(fl, 1, fl.outcomeWithoutAnswer(), now, o)
+		f.recordOutcome(fl, 1, fl.stale != nil, now, o)
 		f.endFlight(fl)
 		if g.allLoop() {
 			return errLoop
@@ -388,13 +393,10 @@ func (f *Forwarder) fail(fl *flight, reason *wire.ExtendedError, now int64, o *o
 			f.probeLoop(u, fl.group, now, o)
 		}
 	}
-	if fl.control != nil {
-		fl.control.result = controlFailed
-	}
 	if fl.unhelpful != nil {
 		f.recordFormer(fl, fl.unhelpful, now)
 	}
-	f.recordOutcome(fl, len(fl.clients), fl.outcomeWithoutAnswer(), now, o)
+	f.recordOutcome(fl, len(fl.clients), fl.stale != nil, now, o)
 	d.clients = f.endFlight(fl)
 	o.deliveries = append(o.deliveries, d)
 }
@@ -517,7 +519,8 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	}
 	u.recordResponse(ref, sent, now)
 	if a.stream {
-		u.streamFailures.end(now)
+		u.streams.Good(streamsFail, 1, f.timeOf(now))
+		u.lastStream = now
 	}
 	refused := !o.response.edns && (o.response.rcode == dns.RcodeFormatError || o.response.rcode == dns.RcodeNotImplemented)
 	switch {
@@ -538,8 +541,7 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 		return true
 	}
 	if fl.control != nil {
-		fl.control.result = resultOfControl(o.response.rcode)
-		fl.control.isUseful = !o.response.isReferral() && !isUnhelpful(o.response.rcode)
+		fl.recordControl(&o.response)
 		f.endFlight(fl)
 		return true
 	}
@@ -564,15 +566,14 @@ func (f *Forwarder) received(u *upstream, ref attemptRef, sent int64, raw []byte
 	}
 	u.answered.n, u.hasAnswered, u.doubts = copy(u.answered.b[:], fl.key.bytes()), true, doubts{}
 	fl.shareAsTest()
-	fl.recordAddresses(u, &o.response, now)
+	f.recordAddresses(fl, u, &o.response, now)
 	f.recordFormer(fl, &o.response, now)
-	u.streamFailures.recordAnswer(&fl.key, now)
 	if fl.cache != nil {
 		// Before the flight ends: otherwise a client could come in between and the query would be sent again.
 		key := fl.key.forCache()
 		fl.cache.put(&key, fl.group, &o.response, now)
 	}
-	f.recordOutcome(fl, len(fl.clients), gotAnswer, now, o)
+	f.recordOutcome(fl, len(fl.clients), true, now, o)
 	spare := o.clients[:0]
 	o.clients = f.endFlight(fl)
 	fl.clients = spare

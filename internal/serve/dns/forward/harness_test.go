@@ -17,6 +17,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/serve/dns/dnstest"
 	"murakumo/internal/serve/dns/wire"
 	"murakumo/internal/testkit/logtest"
@@ -212,5 +213,32 @@ func (h *harness) ask(name string) (string, time.Duration) {
 	}
 	return code, time.Since(start)
 }
+
+// surveyed sends the tests that are due, as Watch does, and returns the survey from before their responses.
+func (h *harness) surveyed() survey {
+	s := h.survey()
+	h.sendDueTests()
+	return s
+}
+
+// Problems returns only an overload, and the upstreams that are not up.
+func (h *harness) Problems() []problem.Problem {
+	return append(h.raised.Problems(), upstreamProblems(h.surveyed().upstreams)...)
+}
+
+// others returns the rest of the problems: those of whole suffixes that do not resolve, or all but these.
+func (h *harness) others(ofWholeSuffix bool) (found []problem.Problem) {
+	s := h.surveyed()
+	for _, p := range s.problems()[len(upstreamProblems(s.upstreams)):] {
+		if (p.Code == problem.NoNamesBelow.Code) == ofWholeSuffix {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+func (h *harness) unresolved() []problem.Problem { return h.others(true) }
+
+func (h *harness) failing() []problem.Problem { return h.others(false) }
 
 var discard = slog.New(slog.DiscardHandler)

@@ -172,8 +172,12 @@ type group struct {
 	// hedgeShare of a token.
 	hedgeTokens float64
 	outcomes    outcomes
-	suffixTest  suffixTest
-	lostNames   []lostNames // of each upstream
+	// sharesUpstream reports that one of its upstreams has another suffix, too.
+	sharesUpstream bool
+	lastControls   int64 // when its upstreams got their latest control queries
+	// Of each upstream:
+	controls  []control
+	lostNames []lostNames
 }
 
 const (

@@ -2,14 +2,12 @@ package forward
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/miekg/dns"
 
-	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/window"
 )
 
 // This file finds upstreams that have lost their names, as with a deleted zone or a filter for private
@@ -22,8 +20,6 @@ import (
 const (
 	// sampleCount is how many samples have to be lost. Single names do get deleted.
 	sampleCount = 3
-	// minMisses is how many queries of clients in a row have to get no address.
-	minMisses = 5
 	// sampleTestInterval is the least time between two tests. The one before has ended by then.
 	sampleTestInterval = attemptTime
 	// maxSampleTries is after how many tests without a valid response a sample is given up.
@@ -32,11 +28,14 @@ const (
 	missesQuiet = time.Minute
 )
 
+// namesMissed is for the queries of clients that have got no address since any query has got one.
+var namesMissed = window.Rule{Percent: 100, Bad: 5, Quiet: missesQuiet}
+
 // lostNames follows the queries for IPv4 addresses that one upstream gets for one suffix. Many names have no other ones.
 type lostNames struct {
 	samples  []sample
-	misses   misses
-	lastTest int64
+	misses   window.Window
+	lastTest time.Time
 }
 
 type sample struct {
@@ -47,34 +46,21 @@ type sample struct {
 	isLost bool
 }
 
-// misses are the queries of clients that have got no address since any query has got one.
-type misses struct {
-	count        int
-	since, until int64 // when they began, and until when they count
-}
-
-// add counts a response without an address. Until it expires, a cache hides the clients that ask again.
-func (m *misses) add(fl *flight, now, expires int64) {
-	if now >= m.until {
-		*m = misses{since: fl.start}
+// countMiss counts a response without an address. It lasts until it expires: a cache hides the clients that ask again.
+func (f *Forwarder) countMiss(misses *window.Window, fl *flight, r *response, now int64) {
+	if fl.cache != nil {
+		now += int64(r.lifetime())
 	}
-	if fl.cache == nil {
-		expires = now
-	}
-	m.count++
-	m.until = max(m.until, expires+int64(missesQuiet))
+	misses.Bad(namesMissed, 1, f.timeOf(fl.start), f.timeOf(now))
 }
-
-func (m *misses) areMany(now int64) bool { return m.count >= minMisses && now < m.until }
 
 // recordAddresses takes a valid response of an upstream.
-func (fl *flight) recordAddresses(from *upstream, r *response, now int64) {
-	if i := slices.Index(fl.group.upstreams, from); i >= 0 && fl.key.qtype() == dns.TypeA {
-		fl.group.lostNames[i].record(fl, r, now)
+func (f *Forwarder) recordAddresses(fl *flight, from *upstream, r *response, now int64) {
+	i := slices.Index(fl.group.upstreams, from)
+	if i < 0 || fl.key.qtype() != dns.TypeA {
+		return
 	}
-}
-
-func (l *lostNames) record(fl *flight, r *response, now int64) {
+	l := &fl.group.lostNames[i]
 	known, expires := l.sampleOf(&fl.key), now+int64(r.lifetime())
 	switch isForClients := len(fl.clients) > 0; {
 	case r.answered && known != nil:
@@ -85,10 +71,10 @@ func (l *lostNames) record(fl *flight, r *response, now int64) {
 		l.endMisses()
 		l.keep(&fl.key, expires)
 	case !r.answered && isForClients:
-		if now >= l.misses.until {
+		if !l.misses.Read(namesMissed, f.timeOf(now)).IsOpen() {
 			l.endMisses()
 		}
-		l.misses.add(fl, now, expires)
+		f.countMiss(&l.misses, fl, r, now)
 	}
 	if !r.answered && known != nil {
 		known.isLost = true
@@ -122,25 +108,27 @@ func (l *lostNames) keep(key *queryKey, expires int64) {
 }
 
 func (l *lostNames) endMisses() {
-	l.misses = misses{}
+	if l.misses.IsOpen() {
+		l.misses = window.Window{}
+	}
 	for i := range l.samples {
 		l.samples[i].tries, l.samples[i].isLost = 0, false
 	}
 }
 
 // isSuspect reports whether the samples are worth a test.
-func (l *lostNames) isSuspect(now int64) bool {
-	return len(l.samples) == sampleCount && l.misses.areMany(now)
+func (l *lostNames) isSuspect(now time.Time) bool {
+	return len(l.samples) == sampleCount && l.misses.Read(namesMissed, now).IsFault
 }
 
-func (l *lostNames) areAllLost(now int64) bool {
+func (l *lostNames) areAllLost(now time.Time) bool {
 	return l.isSuspect(now) && !slices.ContainsFunc(l.samples, func(s sample) bool { return !s.isLost })
 }
 
 // beginTest returns the samples to ask for now. It gives up those that get no valid response: their
 // domains may be dead, and further timeouts would count against the upstream.
-func (l *lostNames) beginTest(now int64) []sample {
-	if now-l.lastTest < int64(sampleTestInterval) {
+func (l *lostNames) beginTest(now time.Time) []sample {
+	if now.Sub(l.lastTest) < sampleTestInterval {
 		return nil
 	}
 	l.samples = slices.DeleteFunc(l.samples, func(s sample) bool { return !s.isLost && s.tries >= maxSampleTries })
@@ -154,21 +142,13 @@ func (l *lostNames) beginTest(now int64) []sample {
 	return l.samples
 }
 
-// testSamples sends the tests that are due, and returns a problem for each upstream of a group whose samples are all lost.
-func (f *Forwarder) testSamples(g *group, now int64, o *outbox) (all []problem.Problem) {
+// testSamples sends the tests that are due. An upstream that has another problem gets none.
+func (f *Forwarder) testSamples(g *group, now int64, o *outbox) {
 	for i, u := range g.upstreams {
-		if !u.seemsToWork() || f.closed { // it has another problem
-			continue
-		}
-		l := &g.lostNames[i]
-		for _, s := range l.beginTest(now) {
-			f.sendTest(u, &s.key, g, now, o)
-		}
-		if l.areAllLost(now) {
-			p := problem.UpstreamLostNames.With(problem.UpstreamOfSuffix{Upstream: u.String(), Suffix: strconv.Quote(cmp.Or(g.suffix, "."))})
-			p.Since = f.epoch.Add(time.Duration(l.misses.since))
-			all = append(all, p)
+		if u.seemsToWork() && !f.closed {
+			for _, s := range g.lostNames[i].beginTest(f.timeOf(now)) {
+				f.sendTest(u, &s.key, g, now, o)
+			}
 		}
 	}
-	return all
 }

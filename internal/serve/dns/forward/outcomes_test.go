@@ -47,8 +47,6 @@ func forSuffix(suffix string, bad, other behavior) behavior {
 	}
 }
 
-func (h *harness) failing() []problem.Problem { return h.Failing(h.routes) }
-
 // busy asks for ten new names a second, in turn below these domains. It returns the problems of each second that has some.
 func (h *harness) busy(seconds int, domains ...string) (found []problem.Problem) {
 	for range seconds {
@@ -335,13 +333,13 @@ func (h *harness) watch(seconds int) (found [][]problem.Problem) {
 	return found
 }
 
-// wantFromThirdSecond expects one problem with a text in each second of a fault, from the third one on.
-func (h *harness) wantFromThirdSecond(seconds int, text string) (first problem.Problem) {
+// wantFrom expects one problem with a text in each second of a fault, from one of them on.
+func (h *harness) wantFrom(from, seconds int, text string) (first problem.Problem) {
 	h.t.Helper()
-	found := h.watch(seconds)[2:]
+	found := h.watch(seconds)[from-1:]
 	for i, all := range found {
 		if len(all) != 1 || !strings.Contains(all[0].Words("srv1", "").Text(), text) {
-			h.t.Fatalf("after %d s: got %v, want: %s", i+3, all, text)
+			h.t.Fatalf("after %d s: got %v, want: %s", i+from, all, text)
 		}
 	}
 	return found[0][0]
@@ -353,7 +351,7 @@ func TestControlQueriesHaveEDNS(t *testing.T) {
 		h := newHarness(t, true, responds(dns.RcodeSuccess))
 		h.watch(20)
 		h.change(1, dropsEDNS)
-		h.wantFromThirdSecond(40, "do not resolve on srv1: no response in time from 10.0.0.1:53")
+		h.wantFrom(3, 40, "do not resolve on srv1: no response in time from 10.0.0.1:53")
 	})
 }
 
@@ -363,12 +361,13 @@ func TestFailuresInARow(t *testing.T) {
 		return forSuffix(".com.", bad, forSuffix("cached.org.", bad, responds(dns.RcodeSuccess)))
 	}
 	for name, c := range map[string]struct {
-		bad            behavior
-		reason, remedy string
+		bad     behavior
+		noticed int // in this second: a query without a response fails after totalTime
+		remedy  string
 	}{
-		"errors":  {onlyKnown(responds(dns.RcodeServerFailure)), "queries got an error", "Check that this server"},
-		"silence": {onlyKnown(silent), "queries got no response in time", "its own upstreams"},
-		"no EDNS": {dropsEDNS, "queries got no response in time", "EDNS"},
+		"errors":  {onlyKnown(responds(dns.RcodeServerFailure)), 3, "Check that this server"},
+		"silence": {onlyKnown(silent), 5, "its own upstreams"},
+		"no EDNS": {dropsEDNS, 5, "EDNS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -380,7 +379,7 @@ func TestFailuresInARow(t *testing.T) {
 				time.Sleep(50 * time.Millisecond)
 				began := time.Now()
 				h.change(1, c.bad)
-				p := h.wantFromThirdSecond(40, c.reason)
+				p := h.wantFrom(c.noticed, 40, "many domains")
 				if p.Code != problem.DomainsFail.Code || !p.Since.Equal(began) || !strings.Contains(p.Words("srv1", "").Remedy, c.remedy) {
 					t.Errorf("the fault began at %v: %+v", began, p)
 				}
@@ -441,21 +440,7 @@ func TestBurstOfBrokenNames(t *testing.T) {
 	})
 }
 
-// TestNoTCPOnQuietHost: the tests of TCP do not make the upstream count as down.
-func TestNoTCPOnQuietHost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := newHarness(t, true, truncates)
-		h.overTCP = silent
-		h.watch(1)
-		for range 200 {
-			time.Sleep(100 * time.Millisecond)
-			h.failing()
-		}
-		h.logged.Want(t, 0, "upstream responds again")
-	})
-}
-
-// TestEverythingTruncated: the lack of TCP is the only problem. It ends when the answers fit into UDP again.
+// TestEverythingTruncated: the lack of TCP is the only problem. It ends a minute after the answers fit into UDP again.
 func TestEverythingTruncated(t *testing.T) {
 	for name, overTCP := range map[string]behavior{"dropped": silent, "refused": refuses} {
 		t.Run(name, func(t *testing.T) {
@@ -465,11 +450,11 @@ func TestEverythingTruncated(t *testing.T) {
 				h.watch(5)
 				began := time.Now()
 				h.change(1, truncates)
-				if p := h.wantFromThirdSecond(30, "but not over TCP"); !p.Since.Equal(began) {
+				if p := h.wantFrom(5, 30, "but not over TCP"); !p.Since.Equal(began) {
 					t.Errorf("since %v, want %v", p.Since, began)
 				}
 				h.change(1, responds(dns.RcodeSuccess))
-				if found := slices.Concat(h.watch(10)[3:]...); len(found) > 0 {
+				if found := slices.Concat(h.watch(70)[65:]...); len(found) > 0 {
 					t.Errorf("after the repair: %v", found)
 				}
 			})

@@ -171,7 +171,7 @@ func TestSuffixWithoutUpstream(t *testing.T) {
 		resolvers := dnstest.Resolvers(netip.MustParseAddrPort("10.0.0.1:53"), netip.MustParseAddrPort("10.0.0.2:53"))
 		resolvers[1].Suffix = "ad.example"
 		h.routes = h.Route(resolvers, false, h.routes)
-		unresolved := func() []problem.Problem { return h.Unresolved(h.routes) }
+		unresolved := h.unresolved
 		h.ask("example.org.")
 		h.ask("www.ad.example.")
 		problemtest.Want(t, unresolved, "no-names-below names below ad.example")
@@ -210,7 +210,7 @@ func TestCorrectedSuffix(t *testing.T) {
 				resolvers[1].Suffix = suffix
 				h.routes = h.Route(resolvers, false, h.routes)
 			}
-			unresolved := func() []problem.Problem { return h.Unresolved(h.routes) }
+			unresolved := h.unresolved
 			all := func() []problem.Problem { return append(h.Problems(), unresolved()...) }
 			reload("org")
 			h.ask("www.example.org.")
@@ -236,7 +236,7 @@ func TestSuffixThatStays(t *testing.T) {
 		h.look()
 		h.routes = h.Route(resolvers[:2], false, h.routes)
 		h.look()
-		problemtest.Want(t, func() []problem.Problem { return h.Unresolved(h.routes) }, "no-names-below names below org")
+		problemtest.Want(t, h.unresolved, "no-names-below names below org")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/miekg/dns"
 
 	"murakumo/internal/config"
+	"murakumo/internal/lib/window"
 	"murakumo/internal/serve/dns/wire"
 )
 
@@ -104,11 +105,12 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 	for _, u := range upstreams {
 		stays := func(g *group) bool { return slices.Contains(g.upstreams, u) && slices.Contains(lists[g.suffix], u) }
 		if u.home != nil && !slices.ContainsFunc(old, stays) {
-			u.leaveHome(f.now())
+			u.leaveHome()
 		}
 	}
 	for _, suffix := range suffixes {
-		g := &group{suffix: suffix, upstreams: lists[suffix], hedgeTokens: maxHedgeTokens, lostNames: make([]lostNames, len(lists[suffix]))}
+		g := &group{suffix: suffix, upstreams: lists[suffix], hedgeTokens: maxHedgeTokens}
+		g.controls, g.lostNames = make([]control, len(g.upstreams)), make([]lostNames, len(g.upstreams))
 		i := slices.IndexFunc(old, func(o *group) bool {
 			return o.suffix == suffix && slices.Equal(o.upstreams, g.upstreams)
 		})
@@ -131,18 +133,25 @@ func (f *Forwarder) Route(resolvers []config.Resolver, cached bool, before *Rout
 		}
 	}
 	f.groups = routes.all()
+	for _, g := range f.groups {
+		g.sharesUpstream = slices.ContainsFunc(f.groups, g.sharesUpstreamWith)
+	}
 	f.noteFormer(old, suffixes)
 	return routes
 }
 
+func (g *group) sharesUpstreamWith(other *group) bool {
+	return other != g && slices.ContainsFunc(other.upstreams, func(u *upstream) bool { return slices.Contains(g.upstreams, u) })
+}
+
 // leaveHome forgets what an upstream has done with names, if it keeps none of its suffixes: it may serve
 // its new ones well. Whether it responds at all does not depend on names, so that stays.
-func (u *upstream) leaveHome(now int64) {
+func (u *upstream) leaveHome() {
 	u.home = nil
 	u.doubts = doubts{wasDown: u.doubts.wasDown}
 	u.answered.n, u.hasAnswered = 0, false
 	u.health.loopUntil, u.loop = 0, loopSchedule{}
-	u.streamFailures.end(now)
+	u.streams = window.Window{}
 }
 
 func (f *Forwarder) newUpstream(r config.Resolver) *upstream {

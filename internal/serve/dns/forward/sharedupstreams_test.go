@@ -33,7 +33,7 @@ func (h *harness) unresolvedWhileBusy(seconds int, domains ...string) (found []p
 	for range seconds {
 		h.busy(1, domains...)
 		synctest.Wait()
-		found = append(found, h.Unresolved(h.routes)...)
+		found = append(found, h.unresolved()...)
 	}
 	return found
 }
@@ -63,7 +63,7 @@ func TestUpstreamFailsOneOfItsSuffixes(t *testing.T) {
 			}
 			h.change(1, forSuffix(".broken.corp.", refusal, works))
 			h.busy(5, "broken.corp.", "example.org.")
-			if found := h.Unresolved(h.routes); found != nil {
+			if found := h.unresolved(); found != nil {
 				t.Errorf("a test of the earlier fault counts for broken names: %v", found)
 			}
 		})
@@ -72,18 +72,12 @@ func TestUpstreamFailsOneOfItsSuffixes(t *testing.T) {
 
 // TestBrokenNamesOfASharedUpstream: all clients of a suffix fail, but only their names are to blame.
 func TestBrokenNamesOfASharedUpstream(t *testing.T) {
-	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
-	for name, upstream := range map[string]behavior{
-		"only the SOA works": forSuffix(".corp.", fails, works),
-		"the SOA is refused": forSuffix(".good.corp.", works, forSuffix("corp.", responds(dns.RcodeRefused), works)),
-	} {
-		withSharedUpstream(t, name, func(t *testing.T, h *harness) {
-			h.change(1, upstream)
-			if found := h.unresolvedWhileBusy(30, "broken.corp.", "example.org."); found != nil {
-				t.Error(found[0].Words("srv1", "").Text())
-			}
-		})
-	}
+	withSharedUpstream(t, "only the SOA works", func(t *testing.T, h *harness) {
+		h.change(1, forSuffix(".corp.", responds(dns.RcodeServerFailure), responds(dns.RcodeSuccess)))
+		if found := h.unresolvedWhileBusy(30, "broken.corp.", "example.org."); found != nil {
+			t.Error(found[0].Words("srv1", "").Text())
+		}
+	})
 }
 
 // TestSuffixTestsAreHarmless: they are few, end with the clients, and do not count against their upstream.
@@ -91,7 +85,6 @@ func TestSuffixTestsAreHarmless(t *testing.T) {
 	works, fails := responds(dns.RcodeSuccess), responds(dns.RcodeServerFailure)
 	for name, forTests := range map[string]behavior{"silent": silent, "slow": after(1500*time.Millisecond, fails), "late": after(5*time.Second, fails), "fast": fails} {
 		withSharedUpstream(t, name, func(t *testing.T, h *harness) {
-			time.Sleep(2 * outcomeWindow) // after recent answers, errors also cause control queries
 			var tests atomic.Int64
 			counted := func(q *dns.Msg, respond func(*dns.Msg)) error {
 				tests.Add(1)
@@ -103,13 +96,13 @@ func TestSuffixTestsAreHarmless(t *testing.T) {
 			}
 			for i := range 300 {
 				time.Sleep(100 * time.Millisecond)
-				h.Unresolved(h.routes)
+				h.unresolved()
 				if u := h.Stats(nil).Upstreams[0]; !u.Up || u.Failures > 0 || u.Mean > time.Millisecond {
 					t.Fatalf("look %d without clients: %+v", i, u)
 				}
 			}
-			const rounds = int64((20*time.Second+clientsQuiet)/attemptTime) + 1
-			if left := h.Unresolved(h.routes); tests.Load() > rounds*(1+sampleCount) || left != nil {
+			const rounds = int64(20 * time.Second / controlInterval)
+			if left := h.unresolved(); tests.Load() > rounds || left != nil {
 				t.Errorf("%d queries, and the problems %v", tests.Load(), left)
 			}
 		})
@@ -134,7 +127,7 @@ func TestSuffixHasNoProblemOfItsOwn(t *testing.T) {
 			h.change(1, works)
 			h.ask(test.domains[0])
 			time.Sleep(time.Second)
-			if found := h.Unresolved(h.routes); found != nil {
+			if found := h.unresolved(); found != nil {
 				t.Error(found[0].Words("srv1", "").Text())
 			}
 		})

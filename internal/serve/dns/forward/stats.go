@@ -2,17 +2,10 @@ package forward
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
 	"murakumo/internal/lib/histogram"
-)
-
-// While no client asks for anything, an upstream gets a query so often, to find out whether it responds.
-const (
-	idleInterval = 20 * time.Second
-	downInterval = 5 * time.Second // while it is not up
 )
 
 // Stats are the counters of a forwarder since its start.
@@ -43,7 +36,7 @@ type UpstreamStats struct {
 	failure   error  // see health.failure
 	onlyError string // what it responds since it has failed; see doubts.failedSince
 
-	failsSince int64 // the first of the queries that have failed in a row; 0: it is up, late or loops
+	failsSince time.Time // the first of the queries that have failed in a row; zero: it is up, late or loops
 }
 
 func (u *upstream) stats(now int64) UpstreamStats {
@@ -58,16 +51,31 @@ func (u *upstream) stats(now int64) UpstreamStats {
 			s.failure = u.doubts.failure
 		}
 	}
+	return s
+}
+
+// statsOf is [upstream.stats] with the beginning of a failure.
+func (f *Forwarder) statsOf(u *upstream, now int64) UpstreamStats {
+	s := u.stats(now)
 	switch {
 	case s.loops:
 	case u.doubts.failedSince != 0:
-		s.failsSince = u.doubts.failedSince
+		s.failsSince = f.timeOf(u.doubts.failedSince)
 	case u.doubts.verdict != "":
-		s.failsSince = u.doubts.since
-	case h.hasFailed(now):
-		s.failsSince = h.silentSince
+		s.failsSince = f.timeOf(u.doubts.since)
+	case u.health.hasFailed(now) && u.health.silentSince != 0:
+		s.failsSince = f.timeOf(u.health.silentSince)
 	}
 	return s
+}
+
+// upstreamStats returns those of all upstreams, sorted. The caller holds mu.
+func (f *Forwarder) upstreamStats(now int64) (all []UpstreamStats) {
+	for _, u := range f.upstreams {
+		all = append(all, f.statsOf(u, now))
+	}
+	slices.SortFunc(all, func(a, b UpstreamStats) int { return cmp.Compare(a.Upstream, b.Upstream) })
+	return all
 }
 
 // isDown reports whether no upstream of a suffix is up.
@@ -75,30 +83,12 @@ func (g *group) isDown(now int64) bool {
 	return !slices.ContainsFunc(g.upstreams, func(u *upstream) bool { return u.stats(now).Up })
 }
 
-// Stats returns the present counters. r are the present routes. It also queries upstreams that have been silent: without clients, nothing
-// else shows that one is dead, or responds again.
+// Stats returns the present counters. r are the present routes.
 func (f *Forwarder) Stats(r *Routes) Stats {
 	s := Stats{Durations: histogram.Sum(&f.durations)}
-	now := f.now()
-	o := f.outboxes.Get().(*outbox)
-	defer f.flush(o)
 	f.mu.Lock()
-	s.Waiting = f.waiting
-	for _, u := range f.upstreams {
-		one := u.stats(now)
-		s.Upstreams = append(s.Upstreams, one)
-		proved, interval := max(u.health.lastResponse, u.lastKnownQuery), idleInterval
-		if u.doubts.rejected || u.doubts.failedSince != 0 { // errors prove nothing
-			proved, interval = u.lastKnownQuery, downInterval
-		} else if !one.Up {
-			interval = downInterval
-		}
-		if now-proved >= int64(interval) {
-			f.test(u, now, o)
-		}
-	}
+	s.Waiting, s.Upstreams = f.waiting, f.upstreamStats(f.now())
 	f.mu.Unlock()
-	slices.SortFunc(s.Upstreams, func(a, b UpstreamStats) int { return cmp.Compare(a.Upstream, b.Upstream) })
 	if r == nil || r.cache == nil {
 		return s
 	}
@@ -112,59 +102,4 @@ func (f *Forwarder) Stats(r *Routes) Stats {
 		s.Misses += shard.misses.Load()
 	}
 	return s
-}
-
-// Test queries all upstreams, and returns when they have responded, or the time for that is over.
-func (f *Forwarder) Test(ctx context.Context) {
-	begin := f.now()
-	o := f.outboxes.Get().(*outbox)
-	f.mu.Lock()
-	for _, u := range f.upstreams {
-		f.test(u, begin, o)
-	}
-	f.mu.Unlock()
-	f.flush(o)
-	for ctx.Err() == nil && f.now()-begin < int64(totalTime) && f.waitsSince(begin-int64(minKnownQueryInterval)) {
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
-// waitsSince reports whether an upstream has not responded since then, or a test is under way.
-func (f *Forwarder) waitsSince(begin int64) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, u := range f.upstreams {
-		if f.running && u.health.lastResponse < begin {
-			return true
-		}
-	}
-	for fl := f.oldest; fl != nil; fl = fl.newer {
-		if fl.isTest {
-			return true
-		}
-	}
-	return false
-}
-
-// test sends an upstream the last query that it answered, otherwise one for its zone, to see whether it responds.
-func (f *Forwarder) test(u *upstream, now int64, o *outbox) {
-	if !f.running || u.health.loopUntil > now {
-		return
-	}
-	if u.answered.n == 0 {
-		u.answered = u.home.zoneQuery()
-	}
-	f.probeKnownQuery(u, u.home, now, o)
-}
-
-// confirmingTests is how many queries at once test an upstream that has only failed to answer tests.
-const confirmingTests = 5
-
-// testCopies returns how many queries make one test. Without clients, nothing else tells a lost packet from a dead upstream.
-func (g *group) testCopies(u *upstream, now int64) int {
-	fellSilent := u.health.down && u.health.failure == nil && u.udp != nil && u.health.silence(now) < outcomeWindow
-	if fellSilent && g.outcomes.recent(now).forwarded == 0 {
-		return confirmingTests
-	}
-	return 1
 }

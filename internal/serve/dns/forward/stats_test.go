@@ -26,7 +26,7 @@ func downWithoutClients(t *testing.T, fault behavior) {
 		}
 		h.change(1, responds(dns.RcodeSuccess))
 		time.Sleep(2 * downInterval)
-		up() // asks it again
+		h.sendDueTests()
 		synctest.Wait()
 		if !up() {
 			t.Error("the upstream responds, and counts as down")
@@ -50,9 +50,8 @@ func TestDiesWithoutClients(t *testing.T) {
 			if asks {
 				h.Test(t.Context())
 			} else {
-				time.Sleep(idleInterval)
-				up()
-				time.Sleep(attemptTime)
+				h.wg.Go(func() { h.Watch(t.Context()) })
+				time.Sleep(idleInterval + watchInterval + attemptTime)
 				synctest.Wait()
 			}
 			if up() {
@@ -60,6 +59,19 @@ func TestDiesWithoutClients(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestLooksSendNothing: how often somebody reads the metrics or the problems changes nothing.
+func TestLooksSendNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHarness(t, false, silent)
+		time.Sleep(2 * idleInterval)
+		h.Stats(h.routes)
+		h.Forwarder.Problems()
+		if got := h.queried(); got != "" {
+			t.Errorf("queries to %s", got)
+		}
+	})
 }
 
 // TestLate: an upstream that answers after 4 s is a problem. A single late response is not.

@@ -176,6 +176,7 @@ func (s *Server) Run(ctx context.Context) error {
 	forwarding, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	s.wg.Go(func() { s.forwarder.Run(forwarding) })
+	s.wg.Go(func() { s.forwarder.Watch(ctx) })
 	<-ctx.Done()
 	past := time.Unix(1, 0)
 	for _, k := range s.sockets {
@@ -227,8 +228,8 @@ func (s *Server) Close() error {
 func (s *Server) Problems() []problem.Problem {
 	p := s.policy.Load()
 	rules := p.rules
-	all := slices.Concat(s.forwarder.Problems(), s.forwarder.Unresolved(p.routes), s.forwarder.Failing(p.routes),
-		s.lockouts.problems(p), s.raised.Problems(), s.transfers.Problems(rules), s.refusalProblems(), s.strangerProblems(p))
+	all := slices.Concat(s.forwarder.Problems(), s.lockouts.problems(p), s.raised.Problems(),
+		s.transfers.Problems(rules), s.refusalProblems(), s.strangerProblems(p))
 	if p.limiter != nil {
 		all = append(all, p.limiter.raised.Problems()...)
 	}

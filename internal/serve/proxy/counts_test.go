@@ -32,7 +32,7 @@ func TestReloadEndsFlakyBackend(t *testing.T) {
 		s.populate()
 		s.pool.Update(endpoints(1))
 		s.checkBackends(t.Context(), &cfg)
-		time.Sleep(2 * flakyAfter * cfg.CheckInterval)
+		time.Sleep(6 * cfg.CheckInterval)
 		synctest.Wait()
 		problemtest.Want(t, s.problems, "backend-flaky 502")
 
