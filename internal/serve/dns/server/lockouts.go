@@ -5,20 +5,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/lib/loglimit"
 	local "murakumo/internal/serve/dns"
 )
 
-// lockouts notes clients on this machine or in a private subnet of it that a changed configuration has locked out, and that still ask.
-type lockouts struct {
-	limit  loglimit.Limit
-	latest atomic.Pointer[lockout]
-	raised problem.Set
-}
+// This file notes clients on this machine or in a private subnet of it that a changed configuration has locked out, and that still ask.
 
 // permission is a key of the configuration that admits queries.
 type permission struct {
@@ -75,11 +68,6 @@ func ForwardedSuffixes(cfg config.DNS) (all []string) {
 	return slices.Compact(all)
 }
 
-type lockout struct {
-	permission
-	request
-}
-
 // noteLockout takes a query that was refused, perhaps for lack of a permission.
 func (s *Server) noteLockout(p *policy, q *query, lacks permission) {
 	asked := request{q.from.Addr().Unmap(), q.Question.Name}
@@ -87,8 +75,9 @@ func (s *Server) noteLockout(p *policy, q *query, lacks permission) {
 		return
 	}
 	if subnet, near := s.nearSubnet(asked.client); near && s.lockouts.limit.Allow() {
-		s.lockouts.latest.Store(&lockout{lacks, asked})
-		s.lockouts.raised.Raise(lacks.row.With(problem.Lockout{Key: lacks.key, Client: asked.client, Subnet: subnet}))
+		admits := lacks.admits
+		lockout := lacks.row.With(problem.Lockout{Key: lacks.key, Client: asked.client, Subnet: subnet})
+		s.lockouts.raise(lockout, asked.client, func(p *policy) bool { return admits(p.rules, asked) })
 	}
 }
 
@@ -103,14 +92,6 @@ func (s *Server) nearSubnet(client netip.Addr) (netip.Prefix, bool) {
 		return s.own.subnetOf(client)
 	}
 	return netip.Prefix{}, false
-}
-
-// problems returns the problem of these clients, unless the latest one is admitted again.
-func (l *lockouts) problems(p *policy) []problem.Problem {
-	if out := l.latest.Load(); out != nil && out.admits(p.rules, out.request) {
-		l.raised.Replace(nil)
-	}
-	return l.raised.Problems()
 }
 
 // RecallPermissions watches for clients that the previous daemon has admitted, and this one refuses. Call it before [Server.Run].

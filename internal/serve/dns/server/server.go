@@ -74,9 +74,9 @@ type Server struct {
 	secret            [32]byte // of the cookies
 	lastGood          local.LastGood
 	sources           sourceLog
-	refusals          refusals
-	lockouts          lockouts
-	strangers         strangers
+	neighbours        refusals
+	lockouts          refusals
+	strangers         refusals
 	own               ownAddresses
 	idle, slow, drain time.Duration  // tcpIdle, tcpWrite and drainTimeout, except in tests
 	wg                sync.WaitGroup // counts all goroutines of Run
@@ -229,7 +229,7 @@ func (s *Server) Problems() []problem.Problem {
 	p := s.policy.Load()
 	rules := p.rules
 	all := slices.Concat(s.forwarder.Problems(), s.lockouts.problems(p), s.raised.Problems(),
-		s.transfers.Problems(rules), s.refusalProblems(), s.strangerProblems(p))
+		s.transfers.Problems(rules), s.neighbours.problems(p), s.strangers.problems(p))
 	if p.limiter != nil {
 		all = append(all, p.limiter.raised.Problems()...)
 	}

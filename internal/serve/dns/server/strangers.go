@@ -4,12 +4,10 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sync/atomic"
 
 	"murakumo/internal/config/address"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/lib/loglimit"
 )
 
 // This file decides which clients get answers, and reports those that the default of allow-query refuses.
@@ -32,24 +30,16 @@ func isHost(v *catalog.View, a netip.Addr) bool {
 	return len(entries) > 0 && entries[0].Priority == catalog.Origin
 }
 
-// strangers notes that the default of allow-query refuses clients. Their addresses can be forged,
-// so it keeps only the latest one, and takes one each second.
-type strangers struct {
-	limit  loglimit.Limit
-	latest atomic.Pointer[netip.Addr]
-	raised problem.Set
-}
-
 // noteStranger takes a client that may not query.
 func (s *Server) noteStranger(p *policy, from netip.Addr) {
 	if p.rules.AllowQuery != nil || !s.strangers.limit.Allow() {
 		return
 	}
 	client := address.OfClient(from)
-	if before := s.strangers.latest.Swap(&client); before == nil || *before != client {
+	refused := problem.QueryRefused.With(problem.Stranger{Client: client, Admitted: s.admitted(p)})
+	if s.strangers.raise(refused, client, func(p *policy) bool { return p.rules.AllowQuery != nil || s.mayQuery(p, client) }) {
 		s.log.Info("DNS refuses a client with a public address, because the file has no allow-query", "client", client, "problem", problem.QueryRefused.Code)
 	}
-	s.strangers.raised.Raise(problem.QueryRefused.With(problem.Stranger{Client: client, Admitted: s.admitted(p)}))
 }
 
 // admitted returns the clients of the default as entries of allow-query. That key replaces the
@@ -82,12 +72,4 @@ func (s *Server) admitted(p *policy) (entries []string) {
 		}
 	}
 	return entries
-}
-
-// strangerProblems returns the problem of refused clients, unless the operator has decided meanwhile who is allowed.
-func (s *Server) strangerProblems(p *policy) []problem.Problem {
-	if client := s.strangers.latest.Load(); client != nil && (p.rules.AllowQuery != nil || s.mayQuery(p, *client)) {
-		s.strangers.raised.Replace(nil)
-	}
-	return s.strangers.raised.Problems()
 }
