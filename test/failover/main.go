@@ -28,7 +28,7 @@ var (
 	rounds      = flag.Int("rounds", 3, "how often each host is the holder in a fault that lasts")
 	quickRounds = flag.Int("quick-rounds", 11, "the same for the faults that are over in seconds, or random")
 	only        = flag.String("fault", "", "run only the faults whose title matches this regular expression")
-	atOnce      = flag.Int("at-once", 22, "how many trials run at the same time")
+	atOnce      = flag.Int("at-once", 25, "how many trials run at the same time")
 	logs        = flag.String("logs", "", "a folder for the log of each trial")
 )
 
