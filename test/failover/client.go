@@ -28,6 +28,10 @@ const (
 	patience = 200 * time.Millisecond
 )
 
+// The time between two connections of the client: before the fault, in a quick fault, and in one that lasts.
+// At 10 ms all the time, the clients of 25 trials would fill two CPUs.
+const paceBefore, paceQuick, paceLasting = 200 * time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond
+
 // serve greets each client with the name of its host, and then echoes.
 func serve(host string) {
 	var isChanged atomic.Bool
@@ -83,8 +87,8 @@ func connect(ip string, timeout time.Duration) (net.Conn, string) {
 	return c, line
 }
 
-// poll connects to the virtual IP every 10 ms until its input ends, and prints the start and the host of each
-// attempt. No attempt waits for an earlier one, so an outage is measured to 10 ms and not to a timeout.
+// poll connects to the virtual IP at the pace that its input has last named, until that input ends. It prints the start
+// and the host of each attempt. No attempt waits for an earlier one, so an outage is measured to the pace and not to a timeout.
 // One connection stays open and idle all the time. The exit status is 0 if that still works at the end.
 func poll() {
 	var open net.Conn
@@ -93,12 +97,17 @@ func poll() {
 	}
 	open.(*net.TCPConn).SetKeepAlive(false)
 	var isOver atomic.Bool
+	ticker := time.NewTicker(paceBefore)
 	go func() {
-		io.Copy(io.Discard, os.Stdin)
-		isOver.Store(true)
+		defer isOver.Store(true)
+		for pace := paceBefore; ; ticker.Reset(pace) {
+			if _, err := fmt.Scanln(&pace); err != nil {
+				return
+			}
+		}
 	}()
 	var attempts sync.WaitGroup
-	for tick := time.Tick(10 * time.Millisecond); !isOver.Load(); <-tick {
+	for ; !isOver.Load(); <-ticker.C {
 		attempts.Go(func() {
 			start, host := time.Now(), nobody
 			if c, line := connect(vip, patience); c != nil {

@@ -24,7 +24,8 @@ func (h *host) murakumo(keys string) []string {
 }
 
 // keepalived has its default times: an advertisement and a check each second, and one failure counts.
-// With nopreempt it does not fail back, like Murakumo.
+// With nopreempt it does not fail back, like Murakumo. Without vrrp_higher_prio_send_advert, the one of
+// two masters that stays may not announce the address, and the client waits until its ARP entry expires.
 func (h *host) keepalived() []string {
 	priority := 100
 	if h.Name == hostNames[0] {
@@ -34,6 +35,7 @@ func (h *host) keepalived() []string {
   router_id %s
   script_user root
   max_auto_priority
+  vrrp_higher_prio_send_advert true
 }
 vrrp_script service {
   script "%s check"

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -34,6 +35,9 @@ var (
 
 func main() {
 	flag.Parse()
+	if slices.Contains([]string{"serve", "poll"}, flag.Arg(0)) {
+		runtime.GOMAXPROCS(1) // further threads would only spin
+	}
 	switch flag.Arg(0) { // inside a namespace
 	case "serve":
 		serve(flag.Arg(1))

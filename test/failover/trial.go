@@ -40,7 +40,7 @@ const (
 	settleTime = 4 * time.Second
 	// A trial goes on for this long after a repair, or after a fault without one. It then ends when one host
 	// has answered for calmTime.
-	afterRepair, afterFault, calmTime = 8 * time.Second, 2 * time.Second, 2 * time.Second
+	afterRepair, afterFault, calmTime = 8 * time.Second, 2 * time.Second, time.Second
 	// longestWait is how long a trial waits for that calm, and for the first holder.
 	longestWait = time.Minute
 )
@@ -57,6 +57,11 @@ func (t *trial) run(l *lab.Lab) {
 	time.Sleep(settleTime)
 	if c.awaitCalm(calmTime) != s.holder.Name {
 		panic(fmt.Sprintf("%s does not serve before the fault:\n%s", s.holder.Name, l.Log()))
+	}
+	if t.fault.lasts == 0 {
+		c.setPace(paceQuick)
+	} else {
+		c.setPace(paceLasting)
 	}
 	time.Sleep((time.Second + t.phase - time.Since(started)%time.Second) % time.Second)
 
@@ -107,7 +112,7 @@ func judge(all []attempt, begin time.Time, holder string) (r result) {
 // client is a running [poll].
 type client struct {
 	cmd   *exec.Cmd
-	input io.Closer
+	input io.WriteCloser
 	read  sync.WaitGroup
 
 	mu       sync.Mutex // guards the rest
@@ -132,6 +137,11 @@ func startClient(h *lab.Host) *client {
 		}
 	})
 	return c
+}
+
+func (c *client) setPace(pace time.Duration) {
+	_, err := fmt.Fprintln(c.input, int64(pace))
+	lab.Must(err)
 }
 
 func (c *client) note(a attempt) {
