@@ -10,16 +10,17 @@ import (
 )
 
 // TestDeafMachine: the switch passes nothing to one host, and all that it sends. As a standby it does not keep clients from the
-// active host. As the active host it is replaced.
+// active host: it takes over only without a proof of its fault. As the active host it is replaced.
 func TestDeafMachine(t *testing.T) {
 	parallel(t)
-	for name, hosts := range map[string]int{"three hosts": 3, "two hosts and a gateway": 2} {
+	for name, hosts := range map[string]int{"three hosts": 3, "two hosts and a gateway": 2, "two hosts": 2} {
 		t.Run(name, func(t *testing.T) {
 			parallel(t)
 			l, all := vipLab(t, hosts, "web", "check: tcp_check "+vipPort, "")
 			one, two := all[0], all[1]
+			hasProof := name != "two hosts"
 			for _, h := range all {
-				if hosts == 2 {
+				if hosts == 2 && hasProof {
 					run(t, "ip", "-n", h.ns, "route", "add", "default", "via", "10.0.0.2")
 				}
 				h.startWeb(t)
@@ -31,8 +32,8 @@ func TestDeafMachine(t *testing.T) {
 
 			before := one.mark()
 			hears := l.deafen(t, two)
-			two.waitLog(t, mark{}, "virtual IP added", settle)
-			time.Sleep(6 * time.Second) // its announcements
+			two.waitLog(t, mark{}, map[bool]string{true: `"no packet arrives`, false: "virtual IP added"}[hasProof], settle)
+			time.Sleep(6 * time.Second) // its takeover, or its announcements
 			c.wantAnswer(t, "the standby is deaf", one, 400*time.Millisecond)
 			hears()
 			two.tableShows(t, "Standby")
@@ -40,6 +41,12 @@ func TestDeafMachine(t *testing.T) {
 				t.Error("the active host has yielded to a deaf one")
 			}
 			c.wantAnswer(t, "the standby hears again", one, 500*time.Millisecond)
+			if !hasProof {
+				return
+			}
+			if two.logged(mark{}, "virtual IP added") >= 0 {
+				t.Error("a host that knows that it is deaf has taken over")
+			}
 
 			hears = l.deafen(t, one)
 			c.wantAnswer(t, "the active host is deaf", two, 5*time.Second)

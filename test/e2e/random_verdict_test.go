@@ -130,7 +130,7 @@ func (r *randomRound) explainsLoss(c addressChange) bool {
 		if c.at.Before(m.began) {
 			continue
 		}
-		// After a partition, the priority decides which host keeps a plain address, also against the one that had it all the time.
+		// After a partition, another host can keep a plain address than the one that had it during the partition.
 		if m.reaches(c.host, c.alias.name) || m.network && !c.alias.exclusive {
 			return true
 		}

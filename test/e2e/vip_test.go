@@ -138,7 +138,7 @@ func continuesUnaware(t *testing.T, c *client, active, next, third *host) {
 		return hosts
 	}
 	wait(t, what+": one host releases the duty", settle, func() string { return want(fmt.Sprint(len(released()) > 0), "true") })
-	if released()[0] == next { // on a busy machine it took so long that the priority decides, as after a partition
+	if released()[0] == next { // on a busy machine it took so long that the earlier takeover stays, as after a partition
 		next = active
 	}
 	c.wantAnswer(t, what, next, 500*time.Millisecond)

@@ -61,7 +61,7 @@ var parts = []part{
 	},
 	{
 		name: "simulation", summary: "clusters in virtual time, large and with new seeds",
-		steps: []step{{packages: words("./internal/testkit/sim")}},
+		steps: []step{{packages: words("./internal/testkit/sim ./internal/testkit/sim/holders")}},
 	},
 	{
 		name: "race", summary: "the packages of the daemon and the commands under the race detector",

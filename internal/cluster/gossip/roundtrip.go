@@ -6,34 +6,23 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/failover"
 )
 
 // A heartbeat alone proves nothing: it can have waited, and its sender can be deaf. Only a round trip shows that a node
 // works. So each heartbeat echoes the latest one of its receiver, and vouches for the sender's round trips with other nodes.
 
-// Trips is what round trips show of a node.
-type Trips struct {
-	// Direct is the time of its latest round trip with this node, Proved that with any node; zero: there was none.
-	Direct, Proved time.Time
-	// Named is the version of its record set by then.
-	Named uint64
-	// Echoed is the latest heartbeat of this node that it has answered.
-	Echoed Sent
-	// Company is its [Gossip.Company], 0 from an earlier release.
-	Company uint64
-}
-
-// Sent is when this node sent a heartbeat, and the version of its record set then.
-type Sent struct {
-	At              time.Time
-	Version, number uint64
+// sent is a heartbeat of this node, with the version of its record set.
+type sent struct {
+	at              time.Time
+	number, version uint64
 }
 
 // trips is what this node remembers for the round trips with another one.
 type trips struct {
-	Trips
+	failover.Trips
 	since time.Time // of the direct ones without a gap
-	open  []Sent    // the heartbeats that it may yet echo, the oldest first
+	open  []sent    // the heartbeats that it may yet echo, the oldest first
 }
 
 const (
@@ -46,24 +35,24 @@ const (
 )
 
 // noteSent remembers a heartbeat until its echo would prove nothing.
-func (h *heartbeats) noteSent(to catalog.Owner, s Sent) {
-	t, oldest := h.trips[to], s.At.Add(-2*h.patience(to))
-	t.open = append(slices.DeleteFunc(t.open, func(o Sent) bool { return o.At.Before(oldest) }), s)
+func (h *heartbeats) noteSent(to catalog.Owner, s sent) {
+	t, oldest := h.trips[to], s.at.Add(-2*h.patience(to))
+	t.open = append(slices.DeleteFunc(t.open, func(o sent) bool { return o.at.Before(oldest) }), s)
 	h.trips[to] = t
 }
 
 // noteEcho takes the round trip that a heartbeat completes.
 func (h *heartbeats) noteEcho(b heartbeat, now time.Time) {
 	t, patience := h.trips[b.from], h.patience(b.from)
-	i := slices.IndexFunc(t.open, func(s Sent) bool { return s.number == b.echo })
+	i := slices.IndexFunc(t.open, func(s sent) bool { return s.number == b.echo })
 	if i < 0 || len(b.hears) == 0 || b.hears[0].id != h.process {
 		return
 	}
 	t.open = t.open[i:]
 	if !b.undecided || b.company != 0 { // otherwise it may yet yield without asking
-		t.Echoed = t.open[0]
+		t.Echoed, t.EchoOf = t.open[0].version, t.open[0].at
 	}
-	at := now.Add(min(0, t.open[0].At.Sub(now)+echoWithin*patience/silentAfter))
+	at := now.Add(min(0, t.open[0].at.Sub(now)+echoWithin*patience/silentAfter))
 	if at.Sub(t.Direct) >= patience/2 {
 		t.since = at
 	}
@@ -71,12 +60,14 @@ func (h *heartbeats) noteEcho(b heartbeat, now time.Time) {
 	h.trips[b.from] = t
 }
 
-// noteTrips takes what a heartbeat proves, and reports whether it shows a node that was late. sent is by our clock.
-func (h *heartbeats) noteTrips(b heartbeat, sent, now time.Time) (isBack bool) {
+// noteTrips takes what a heartbeat proves, and reports whether it shows a node that was late. sentAt is by our clock.
+func (h *heartbeats) noteTrips(b heartbeat, sentAt, now time.Time) (isBack bool) {
 	prove := func(v vouch, at time.Time) {
 		t, late := h.trips[v.node], h.patience(v.node)/2
 		if at.After(t.Proved) {
-			isBack = isBack || now.Sub(t.Proved) >= late && now.Sub(at) < late
+			if now.Sub(t.Proved) >= late && now.Sub(at) < late {
+				isBack, t.Version = true, max(t.Version, v.named)
+			}
 			t.Proved = at
 		}
 		if v.named >= t.Named || v.node == b.from {
@@ -88,9 +79,9 @@ func (h *heartbeats) noteTrips(b heartbeat, sent, now time.Time) (isBack bool) {
 	sender := vouch{node: b.from, named: b.set.revision().Version, company: b.company}
 	prove(sender, h.trips[b.from].Direct)
 	for _, v := range b.vouches {
-		prove(sender, sent.Add(min(b.pause, restartPause)-v.ago))
+		prove(sender, sentAt.Add(min(b.pause, restartPause)-v.ago))
 		if h.to[v.node] != nil && v.node != h.self {
-			prove(v, sent.Add(-v.ago))
+			prove(v, sentAt.Add(-v.ago))
 		}
 	}
 	return isBack

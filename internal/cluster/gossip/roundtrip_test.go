@@ -78,7 +78,7 @@ func TestHeartbeatThatWaited(t *testing.T) {
 		n := tripNodes(2)
 		a, b := n[0], n[1]
 		beatFor(t, 6*time.Second, [2]*heartbeats{a, b}, [2]*heartbeats{b, a})
-		if got := a.life(b.self); got.Company != stoodStill+2 || got.Echoed.Version != 7 {
+		if got := a.life(b.self); got.Company != stoodStill+2 || got.Echoed != 7 {
 			t.Errorf("after steady round trips: %+v", got)
 		}
 		waited := beatOf(t, b, a)
@@ -103,7 +103,7 @@ func TestEarlierReleaseDecidesFirst(t *testing.T) {
 			b := beatOf(t, earlier, a)
 			b.company, b.undecided = 0, undecided
 			a.receive(b, time.Now())
-			if got := a.life(earlier.self); got.Echoed.At.IsZero() != undecided || got.Proved.IsZero() {
+			if got := a.life(earlier.self); got.EchoOf.IsZero() != undecided || got.Proved.IsZero() {
 				t.Errorf("undecided: %v: %+v", undecided, got)
 			}
 		}

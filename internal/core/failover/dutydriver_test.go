@@ -224,7 +224,7 @@ func TestObserve(t *testing.T) {
 	now := time.Now()
 	heard := map[catalog.Owner]time.Time{}
 	version := uint64(0)
-	life := func(o catalog.Owner) Life { return Life{Proved: heard[o], Version: version} }
+	life := func(o catalog.Owner) Life { return Life{Trips: Trips{Proved: heard[o], Version: version}} }
 	at := Observe(cat.View(), "mysql-server", life)
 	if !at.Present || at.Priority != catalog.Backup || !at.Complete || len(at.Others) != 1 {
 		t.Fatalf("next to a master: %+v", at)
@@ -238,7 +238,7 @@ func TestObserve(t *testing.T) {
 	if len(at.Others) != 1 || at.Others[0].Alive || at.Others[0].Heartbeat != now || at.Complete {
 		t.Errorf("a dead master whose heartbeats come again: %+v", at)
 	}
-	far := func(o catalog.Owner) Life { return Life{Proved: heard[o], Far: true} }
+	far := func(o catalog.Owner) Life { return Life{Trips: Trips{Proved: heard[o]}, Far: true} }
 	if at := Observe(cat.View(), "mysql-server", far); !at.Others[0].Far {
 		t.Errorf("a far node: %+v", at)
 	}

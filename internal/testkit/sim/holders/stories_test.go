@@ -1,0 +1,102 @@
+package holders
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/sim"
+)
+
+const (
+	// replaced is how long a silent holder is waited for. One that still sends gets two more heartbeats.
+	replaced, replacedIfHeard = 3200 * time.Millisecond, 3800 * time.Millisecond
+	// meeting is how long two holders need to find each other.
+	meeting = 400 * time.Millisecond
+	lasts   = 15 * s
+)
+
+var (
+	pair, trio = setup{hosts: 2}, setup{hosts: 3}
+	noisyTrio  = setup{hosts: 3, noisy: true}
+	routedTrio = setup{hosts: 3, routed: true}
+)
+
+// stories have one fault each, and the worst outcome that it may have. The first host is the holder.
+var stories = []struct {
+	name string
+	setup
+	run   func(w *world, h []*sim.Host)
+	worst outcome
+}{
+	{"holder dies", trio, func(w *world, h []*sim.Host) { h[0].Kill() }, outcome{none: replaced, moves: 1}},
+	{"service dies", trio, func(w *world, h []*sim.Host) { h[0].Break() }, outcome{none: 2 * tick, moves: 1}},
+	{"pair, holder is paused", pair, func(w *world, h []*sim.Host) { w.pause(h[0], 6*s) }, outcome{none: replaced, moves: 1}},
+	{"pair, standby is deaf", pair, func(w *world, h []*sim.Host) { during(lasts, w.deaf(h[1])) }, outcome{two: meeting}},
+	{"pair, standby is mute", pair, func(w *world, h []*sim.Host) { during(lasts, w.mute(h[1])) }, outcome{two: meeting}},
+	// Nothing shows which host of a pair was at fault, so the service returns.
+	{"pair, holder is deaf", pair, func(w *world, h []*sim.Host) { during(lasts, w.deaf(h[0])) }, outcome{none: replacedIfHeard, two: meeting, moves: 2}},
+	{"pair, holder is mute", pair, func(w *world, h []*sim.Host) { during(lasts, w.mute(h[0])) }, outcome{none: replaced, two: meeting, moves: 2}},
+	{"standby is deaf on one network", noisyTrio, func(w *world, h []*sim.Host) { during(lasts, w.deaf(h[1])) }, outcome{two: meeting}},
+	{"holder is deaf on one network", noisyTrio, func(w *world, h []*sim.Host) { during(lasts, w.deaf(h[0])) }, outcome{none: replacedIfHeard, two: meeting, moves: 1}},
+	{"holder is cut off", trio, func(w *world, h []*sim.Host) { during(lasts, w.port(h[0])) }, outcome{none: replaced, two: meeting, moves: 1}},
+	{"best standby is cut off", noisyTrio, func(w *world, h []*sim.Host) {
+		w.handOver()
+		during(lasts, w.port(h[0]))
+	}, outcome{two: meeting}},
+	{"switch passes nothing", trio, func(w *world, h []*sim.Host) {
+		w.handOver()
+		a, b, c := w.port(h[0]), w.port(h[1]), w.port(h[2])
+		during(8*s, func() { a(); b(); c() })
+	}, outcome{}},
+	{"one path is cut", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Cut(between(h[0], h[1]))) }, outcome{}},
+	{"no gossip reaches a standby", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Block(into(h[1]))) }, outcome{two: lasts}},
+	{"holder and its successor are cut off in turn", setup{hosts: 4}, func(w *world, h []*sim.Host) {
+		back := w.port(h[0])
+		time.Sleep(8 * s)
+		second := w.port(h[1])
+		during(4*s, back)
+		during(lasts, second)
+	}, outcome{none: 2 * replaced, two: 2 * meeting, moves: 2}},
+	{"two standbys become ready at once", routedTrio, func(w *world, h []*sim.Host) {
+		w.Net.SetDelay(2*time.Millisecond, 20*time.Millisecond)
+		h[1].Break()
+		h[2].Break()
+		time.Sleep(5 * s)
+		h[0].Shutdown()
+		time.Sleep(5 * s)
+		w.forget()
+		for _, x := range h[1:] { // one reload on all hosts removes the wrong check
+			x.Edit(func(c *config.Config) { c.HealthChecks = nil })
+			go func() { _ = x.Reload(); x.Mend() }()
+		}
+	}, outcome{none: meeting, moves: 1}},
+}
+
+// handOver makes the second host the holder.
+func (w *world) handOver() {
+	w.Hosts[0].Break()
+	time.Sleep(5 * s)
+	w.Hosts[0].Mend()
+	time.Sleep(5 * s)
+	w.forget()
+}
+
+func TestStories(t *testing.T) {
+	for _, story := range stories {
+		t.Run(story.name, func(t *testing.T) {
+			for i := range needs.Size(1, 1, 5) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newWorld(t, story.setup, uint64(i))
+					time.Sleep(time.Duration(i) * 137 * time.Millisecond) // no multiple of the time between heartbeats
+					story.run(w, w.Hosts)
+					if got, worst := w.end(), story.worst; got.none > worst.none || got.two > worst.two || got.moves > worst.moves {
+						t.Errorf("no holder for %v, two for %v, %d moves; want at most %v, %v and %d", got.none, got.two, got.moves, worst.none, worst.two, worst.moves)
+					}
+				})
+			}
+		})
+	}
+}
