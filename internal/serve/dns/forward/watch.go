@@ -19,13 +19,11 @@ const watchInterval = 2500 * time.Millisecond
 
 // Watch sends the tests that are due, until ctx is done.
 func (f *Forwarder) Watch(ctx context.Context) {
-	tick := time.NewTicker(watchInterval)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(watchInterval): // unlike two ticks, two pauses are never shorter than downInterval
 			f.sendDueTests()
 		}
 	}
