@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/wake"
 )
 
 // Shell is what HealthDriver and RoundDriver need to carry out effects.
@@ -60,6 +62,7 @@ type HealthDriver struct {
 	Shell
 
 	changes chan healthChange
+	urged   wake.Signal
 	done    chan struct{}
 }
 
@@ -72,6 +75,7 @@ type healthChange struct {
 // NewHealthDriver returns a driver with these exported fields. Run starts it.
 func NewHealthDriver(d HealthDriver) *HealthDriver {
 	d.changes = make(chan healthChange)
+	d.urged = wake.New()
 	d.done = make(chan struct{})
 	return &d
 }
@@ -90,6 +94,10 @@ func (d *HealthDriver) Change(rule HealthRule, check func(context.Context) error
 	case <-d.done:
 	}
 }
+
+// CheckNow starts the next check at once, or after the one that runs. It does nothing once a check
+// has failed, so the rule alone says how long a fault may last. It never blocks.
+func (d *HealthDriver) CheckNow() { d.urged.Set() }
 
 // grace is how much longer than its timeout a check may take, so that it can return what it was
 // doing.
@@ -138,9 +146,19 @@ func begin(ctx context.Context, rule HealthRule, check func(context.Context) err
 	ctx, a.cancel = context.WithTimeout(ctx, rule.Timeout)
 	go func() {
 		defer ended()
+		growStack()
 		a.result <- check(ctx)
 	}()
 	return a
+}
+
+// growStack makes room for a check while the stack of its goroutine is still empty. The runtime adjusts each
+// frame when a stack grows: in the depth of a dial, that is a tenth of the CPU time of a TCP check.
+//
+//go:noinline
+func growStack() {
+	var room [4 << 10]byte
+	runtime.KeepAlive(&room)
 }
 
 // end cancels the attempt.
@@ -218,14 +236,14 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 		// when the result comes.
 		var result <-chan error
 		var limit, start <-chan time.Time
-		var ending <-chan struct{}
+		var ending, urged <-chan struct{}
 		switch {
 		case running != nil:
 			result, limit = running.result, running.limit.C
 		case hanging != nil && hanging.ending.Err() == nil:
 			ending = hanging.ending.Done()
 		default:
-			start = next.C
+			start, urged = next.C, d.urged
 		}
 		select {
 		case <-ctx.Done():
@@ -242,6 +260,11 @@ func (d *HealthDriver) Run(ctx context.Context) error {
 			hanging.end()
 			use(overdue(fmt.Sprintf("no result within %v", hanging.timeout)))
 		case <-ending:
+		case <-urged:
+			if state.Health == Healthy && state.Against == 0 {
+				due = time.Now()
+				next.Reset(0)
+			}
 		case <-start:
 			if due = due.Add(rule.Interval); time.Since(due) > 0 {
 				// Checks took longer than that, or the host was suspended. Missed ones are not
