@@ -92,7 +92,7 @@ func (c *Commands) history(ctx context.Context, name string, since time.Time, st
 
 // inquiry returns the past of an alias, or of all (""), with the services of the present.
 func (c *Commands) inquiry(ctx context.Context, nodes []why.Node, alias string, since time.Time) why.Inquiry {
-	return why.Inquiry{Past: c.recall(ctx, nodes, alias, since), Alias: alias, Nodes: nodes, Services: roster.Services(c.View(), nil)}
+	return why.Inquiry{Past: c.recall(ctx, nodes, alias, since), Alias: alias, Nodes: nodes, Services: append([]roster.Service{}, roster.Services(c.View(), nil)...)}
 }
 
 // reportRequest is whyRequest or pastRequest.

@@ -82,11 +82,14 @@ type teller struct {
 	*timeline
 	past     sighting.Past
 	alias    string
-	services map[string]roster.Service
+	services map[string]roster.Service // nil: they are not known
 }
 
 func newTeller(q Inquiry) *teller {
-	t := &teller{timeline: newTimeline(q.Nodes, q.Now), past: q.Past, alias: q.Alias, services: map[string]roster.Service{}}
+	t := &teller{timeline: newTimeline(q.Nodes, q.Now), past: q.Past, alias: q.Alias}
+	if q.Services != nil {
+		t.services = map[string]roster.Service{}
+	}
 	for _, s := range q.Services {
 		t.services[s.Name] = s
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/journal"
 )
@@ -172,6 +173,9 @@ func TestRemovedService(t *testing.T) {
 	n := newNight(3600)
 	n.outage(web, 60, silentA, down(3))
 	n.Subjects[0].Lane.Cut(second(600))
+	n.Services = []roster.Service{{Name: "web"}}
+	wantLines(t, Review(n.Inquiry).Short(), "03:01:00  web was down for 3.0 s: a was silent")
+	n.Services = []roster.Service{}
 	wantLines(t, Review(n.Inquiry).Short(), "03:01:00  web was down for 3.0 s: a was silent", "03:10:00  no host publishes web any more")
 }
 

@@ -140,11 +140,13 @@ func (t *teller) noticeIncident(n *notice) Incident {
 	return in
 }
 
-// removals returns the incidents of the services whose lanes have ended, because their last hosts gave them up.
+// removals returns the incidents of the services that no host has any more, at the ends of their lanes.
 func (t *teller) removals() (all []Incident) {
 	gone := map[time.Time][]availability.Subject{} // by the second
 	for _, course := range t.past.Subjects {
-		if n := len(course.Lane); course.Kind == availability.Service && n > 0 && course.Lane[n-1].To.Before(t.now) {
+		_, exists := t.services[course.Name]
+		isGone := course.Kind == availability.Service && t.services != nil && !exists
+		if n := len(course.Lane); isGone && n > 0 && course.Lane[n-1].To.Before(t.now) {
 			end := course.Lane[n-1].To.Truncate(time.Second).UTC()
 			gone[end] = append(gone[end], course.Subject)
 		}

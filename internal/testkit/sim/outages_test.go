@@ -146,6 +146,8 @@ func (o *outages) wrongReport(away *sim.Host) string {
 			shown += time.Duration(i.Out * float64(time.Second))
 			if i.Unsure && away != nil {
 				less = out
+			} else if i.Unsure && !i.End.IsZero() { // it says "at least", and how long at most
+				less += i.End.Sub(i.Begin) - time.Duration(i.Out*float64(time.Second))
 			}
 			for _, r := range i.Reasons {
 				if !o.isTrue(r, away) {
@@ -182,11 +184,6 @@ func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 		})
 	case why.WaitHook:
 		host = r.Other
-	case why.PowerLost: // "or their daemons were killed": true if each of these hosts crashed then
-		ranOn := func(a netip.Addr) bool { return !o.isTrue(why.Reason{Code: why.Crashed, Node: a, Time: r.Time}, away) }
-		if away != nil && len(r.Hosts) > 0 && !slices.ContainsFunc(r.Hosts, ranOn) {
-			return true
-		}
 	case why.Stopped:
 		if away != nil && away.Addr == r.Node && o.stoppedAfterOrder(away, r.Time) {
 			return true
@@ -327,7 +324,7 @@ func (x *trial) order(o control.Order) {
 
 func (x *trial) hostDies() {
 	x.says("the host is dead")
-	defer x.inject(x.h, why.Crashed)()
+	defer x.inject(x.h, why.Crashed, why.PowerLost)()
 	defer x.inject(nil, why.LeaseLost)() // it may have been the second voter
 	x.unheard()
 	x.more += heartbeats // it may have worked after the last one
@@ -395,7 +392,7 @@ func (x *trial) daemonStopped() {
 func (x *trial) powerFails() {
 	x.lasts += 20 * time.Second // no computer starts faster
 	x.says("all hosts are without power")
-	defer x.inject(nil, why.PowerLost)()
+	defer x.inject(nil, why.Crashed, why.PowerLost)()
 	x.more += journal.AliveEvery // they may have worked after the last sign of life
 	begin := time.Now()
 	for _, h := range x.Hosts {
