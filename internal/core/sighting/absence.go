@@ -25,12 +25,11 @@ func (e Evidence) Causes(since time.Time) (all []Sighting[Cause]) {
 		for _, c := range l.Causes {
 			switch {
 			case c.To.Before(since), c.Saw.isFailedTest() && c.Saw.Other.IsValid(): // the lane says what one tester counts for
+			case c.Saw.Code == Stopped && c.Saw.Subject != availability.Subject{}: // the stop of its daemon follows
 			case c.Saw.isAway() || c.Saw.Code == Silent:
 				absences = append(absences, c)
-			case c.Saw.Code == Yielded:
-				all = append(append(all, c), e.bothActive(c)...)
 			default:
-				all = append(all, c)
+				all = append(append(all, c), e.bothActive(c)...)
 			}
 		}
 	}
@@ -123,12 +122,16 @@ func serves(s Sighting[Claim]) bool {
 	return s.Saw.Weight == FirstHand && (s.Saw.State == availability.Up || s.Saw.State == availability.Degraded)
 }
 
-// bothActive returns the time for which two hosts had served when one of them yielded, if the logs of both have that.
-func (e Evidence) bothActive(yielded Sighting[Cause]) []Sighting[Cause] {
-	both := Sighting[Cause]{Saw: yielded.Saw, To: yielded.To}
+// bothActive returns the time for which two hosts had served if a cause is that one has yielded, and the logs of both have that.
+func (e Evidence) bothActive(c Sighting[Cause]) []Sighting[Cause] {
+	if c.Saw.Code != Yielded {
+		return nil
+	}
+	both := Sighting[Cause]{Saw: c.Saw, To: c.To}
 	both.Saw.Code = BothActive
 	for _, host := range []netip.Addr{both.Saw.Host, both.Saw.Other} {
-		views, since := e.logOf(host).Of(both.Saw.Subject).Views, both.To
+		log := e.logOf(host)
+		views, since := log.Of(both.Saw.Subject).Views, both.To
 		for i := min(views.firstEndingAfter(both.To.Add(-moment)), len(views)-1); i >= 0 && serves(views[i]); i-- {
 			if views[i].To.Before(since.Add(-moment)) {
 				break
@@ -136,6 +139,11 @@ func (e Evidence) bothActive(yielded Sighting[Cause]) []Sighting[Cause] {
 			since = views[i].From
 		}
 		both.From = latest(both.From, since)
+		for _, w := range log.Watch.Between(since, both.To) { // a daemon that stands still loses its addresses
+			if _, ranBefore := log.Watch.At(w.From.Add(-1)); !ranBefore {
+				both.From = latest(both.From, w.From)
+			}
+		}
 	}
 	if both.Length() < moment {
 		return nil

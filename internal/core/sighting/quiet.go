@@ -34,7 +34,7 @@ var failures = []Code{
 var ofStandbys = map[Code]Code{
 	Stopped: StandbyStopped, Crashed: StandbyKilled, PowerLost: StandbyKilled,
 	Silent: StandbySilent, Stalled: StandbySilent, LinkDown: StandbySilent,
-	CheckFailed: WaitHealth, WaitOrder: WaitOrder, Meanwhile: Meanwhile,
+	Unheard: Unheard, CheckFailed: WaitHealth, WaitOrder: WaitOrder, Meanwhile: Meanwhile,
 }
 
 // explain gives their causes to the outages of one subject, which are in order. Each costs only what was wrong around it.
@@ -67,7 +67,7 @@ func (e Evidence) concerning(subject availability.Subject, since time.Time) (all
 		for i := range l.Causes {
 			c := &l.Causes[i]
 			if (c.Saw.Subject == subject || c.Saw.Subject == availability.Subject{}) && !c.To.Before(since) {
-				all = append(all, *c)
+				all = append(append(all, *c), e.bothActive(*c)...)
 			}
 		}
 	}
@@ -92,9 +92,13 @@ func (q inquiry) causes() []Sighting[Cause] {
 	}
 	isStranded := q.isStranded(all)
 	obstacles := q.obstacles(all, isStranded)
-	if wait, found := q.longestWait(isStranded, slices.Concat(all, obstacles)); found {
+	if wait, found := q.longestWait(isStranded, all, obstacles); found {
 		obstacles = append([]Sighting[Cause]{wait}, obstacles...)
 	}
+	beginsBoth := func(c Sighting[Cause]) bool {
+		return c.Saw.Code == BothActive && c.From.Sub(q.outage.To).Abs() < together
+	}
+	obstacles = append(obstacles, q.selected(beginsBoth)...)
 	all = append(all[:min(len(all), max(maxCauses-len(obstacles), maxCauses/2))], obstacles...)
 	all = all[:min(len(all), maxCauses)]
 	slices.SortStableFunc(all[1:], byBeginning)
@@ -108,10 +112,11 @@ func (q inquiry) causes() []Sighting[Cause] {
 	return all
 }
 
-// failures returns what has ended the work of the hosts that served, or tried to. Each fault is told once.
+// failures returns what has ended the work of the hosts that served, or tried to. Each fault is told once,
+// and the one that began nearest to the outage is the first.
 func (q inquiry) failures() (all []Sighting[Cause]) {
 	signs := q.selected(func(c Sighting[Cause]) bool {
-		isThen := c.Overlaps(q.outage.From.Add(-moment), latest(q.outage.To, q.outage.From.Add(moment)))
+		isThen := c.Overlaps(q.outage.From.Add(-moment), latest(q.outage.To.Add(-moment), q.outage.From.Add(moment)))
 		return isThen && slices.Contains(failures, c.Saw.Code) && q.hitsClients(c)
 	})
 	slices.SortStableFunc(signs, func(a, b Sighting[Cause]) int {
@@ -122,7 +127,9 @@ func (q inquiry) failures() (all []Sighting[Cause]) {
 			all = append(all, c)
 		}
 	}
-	slices.SortStableFunc(all, byBeginning)
+	slices.SortStableFunc(all, func(a, b Sighting[Cause]) int {
+		return cmp.Compare(a.From.Sub(q.outage.From).Abs(), b.From.Sub(q.outage.From).Abs())
+	})
 	return all
 }
 
@@ -157,25 +164,27 @@ func (q inquiry) covers(told, c Sighting[Cause]) bool {
 // hitsClients reports whether the host of a cause had clients when that began, or was about to get them.
 func (q inquiry) hitsClients(c Sighting[Cause]) bool {
 	o, log := q.outage, q.logOf(c.Saw.Host)
-	isOfSubject := c.Saw.Subject == o.Subject
+	isOfSubject, isOlder := c.Saw.Subject == o.Subject, o.From.Sub(c.From) >= together
 	switch _, canHitStandby := ofStandbys[c.Saw.Code]; {
-	case isOfSubject && !canHitStandby && c.Saw.Code != Unheard && c.Saw.Code != NotChosen:
-		return true
+	case isOfSubject && !canHitStandby && c.Saw.Code != NotChosen:
+		return !isOlder || !c.Saw.IsOrder()
 	case o.Host.IsValid():
 		return c.Saw.Host == o.Host
 	case isOfSubject && !log.Host.IsValid(): // others record only what happens to an active host
 		return true
 	}
-	at, before := latest(c.From, o.From), together
-	if c.Saw.Code == Crashed || c.Saw.Code == PowerLost {
-		before = lastSignLag
+	at := latest(c.From, o.From)
+	from := at.Add(-together)
+	if views := log.Of(o.Subject).Views.Between(at.Add(-lastSignLag), at); len(views) > 0 { // those of a crashed daemon end early
+		from = earliest(from, views[len(views)-1].To.Add(-1))
 	}
-	if log.served(o.Subject, at.Add(-before), earliest(at.Add(moment), o.To.Add(-moment))) {
+	if log.served(o.Subject, from, earliest(at.Add(moment), o.To.Add(-moment))) {
 		return true
 	}
 	// The log of the host that served can be missing, and those of earlier releases do not say it.
 	servedBefore := func(l Log) bool { return l.served(o.Subject, o.From.Add(-moment), o.From) }
-	return q.isCandidate(c.Saw) && c.From.Sub(o.From).Abs() < together && !slices.ContainsFunc(q.Logs, servedBefore)
+	isNear := !isOlder && (isOfSubject || c.From.Sub(o.From) < together)
+	return isNear && q.isCandidate(c.Saw) && !slices.ContainsFunc(q.Logs, servedBefore)
 }
 
 // isCandidate reports whether the host of a cause has the subject.
@@ -216,7 +225,7 @@ func (q inquiry) lastResort() Sighting[Cause] {
 // isStranded reports whether a standby was wanted, and none took over in the usual time. A failed test causes no failover.
 func (q inquiry) isStranded(failed []Sighting[Cause]) bool {
 	o := q.outage
-	wantsFailover := func(c Sighting[Cause]) bool { return !c.Saw.isFailedTest() }
+	wantsFailover := func(c Sighting[Cause]) bool { return !c.Saw.isFailedTest() && c.Saw.Code != PartlyServed }
 	if o.Kind != availability.Service || !slices.ContainsFunc(failed, wantsFailover) {
 		return false
 	}
@@ -254,7 +263,7 @@ func (q inquiry) obstacles(failed []Sighting[Cause], isStranded bool) (all []Sig
 }
 
 // longestWait returns what has delayed the next host most, or any host if the outage is stranded. Equal waits are added up.
-func (q inquiry) longestWait(isStranded bool, told []Sighting[Cause]) (longest Sighting[Cause], found bool) {
+func (q inquiry) longestWait(isStranded bool, failed, obstacles []Sighting[Cause]) (longest Sighting[Cause], found bool) {
 	type key struct {
 		code Code
 		host netip.Addr
@@ -266,9 +275,11 @@ func (q inquiry) longestWait(isStranded bool, told []Sighting[Cause]) (longest S
 			continue
 		}
 		isForItself := c.Saw.Code == WaitHealth || c.Saw.Code == WaitOrder || c.Saw.Code == Code(cause.WaitObstacle.Code)
-		isTold := isForItself && slices.ContainsFunc(told, func(d Sighting[Cause]) bool { return d.Saw.Host == c.Saw.Host })
+		isThere := func(d Sighting[Cause]) bool { return d.Saw.Host == c.Saw.Host }
+		isHindered, isNext := slices.ContainsFunc(obstacles, isThere), q.servesNext(c.Saw.Host)
+		isTold := isForItself && (isHindered || slices.ContainsFunc(failed, isThere))
 		isHold := c.Saw.Code == WaitOrder && c.Saw.User != ""
-		if isHold || isTold || !isStranded && isNextKnown && !q.servesNext(c.Saw.Host) {
+		if isHold || isTold || !isNext && (isHindered || isNextKnown && !isStranded) {
 			continue
 		}
 		k := key{c.Saw.Code, c.Saw.Host}

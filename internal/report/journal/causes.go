@@ -38,6 +38,7 @@ const (
 	ofDaemon, ofPeer, ofState, ofTest = "daemon", "peer", "state", "test"
 	ofCheck, ofLink, ofCloud          = "check", "link", "cloud"
 	ofTakeover, ofCircle, ofDrain     = "takeover", "circle", "drained"
+	ofRemoval                         = "removal"
 )
 
 func (s slot) isOrder() bool { return s.name == ofDrain || holds[cause.Order(s.name)] != "" }
@@ -210,7 +211,11 @@ func (c *causes) readPeer(e Entry) {
 		}
 	case Seen:
 		if e.Status == string(Inactive) || e.Status == string(Unhealthy) {
-			c.add(of(cmp.Or(releases[e.Cause.Code], sighting.Unknown)), e, 0)
+			what := of(cmp.Or(releases[e.Cause.Code], sighting.Unknown))
+			if move := c.order(e, cause.MoveOrder); what.Code == sighting.Drained && e.Time.Sub(move.Time) < justChanged {
+				what.Code, what.Other, what.User = sighting.Moved, move.Target, move.User
+			}
+			c.add(what, e, 0)
 		}
 	}
 }
@@ -299,8 +304,14 @@ func (c *causes) readState(e Entry, what sighting.Cause) {
 	if e.Status != Withdrawn {
 		return
 	}
+	for _, name := range e.Names {
+		left := Entry{Time: e.Time, Alias: name}
+		if e.Kind == availability.Service && !e.Static && c.in(left.slot(ofDrain)) == nil {
+			c.noteRemoval(left, Entry{})
+		}
+	}
 	for s := range c.open {
-		if !s.isOrder() && s.subject.Kind == e.Kind && slices.Contains(e.Names, s.subject.Name) {
+		if !s.isOrder() && s.name != ofRemoval && s.subject.Kind == e.Kind && slices.Contains(e.Names, s.subject.Name) {
 			c.end(s, e.Time)
 		}
 	}

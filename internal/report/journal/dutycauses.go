@@ -134,6 +134,9 @@ func (c *causes) readRelease(e Entry) {
 		what = c.ordered(e, sighting.Moved, c.order(e, kind))
 	case kind != "":
 		what = c.ordered(e, sighting.Drained, c.order(e, kind))
+	case what.Code == sighting.AliasRemoved:
+		c.noteRemoval(e, Entry{})
+		return
 	case what.Code == sighting.Preempted, what.Code == sighting.LowerRank, what.Code == sighting.Yielded:
 		what.Other = e.Cause.Node
 	case what.Code == "", (what.Code == sighting.CheckFailed || what.Code == sighting.NotChosen) && c.in(e.slot(ofCheck)) != nil:
@@ -142,6 +145,18 @@ func (c *causes) readRelease(e Entry) {
 		what.Detail = e.Cause.Detail
 	}
 	c.add(what, e, e.Unnoticed)
+}
+
+// noteRemoval makes one cause of the command, the release and the state with which a host gives up an alias.
+func (c *causes) noteRemoval(e, command Entry) {
+	s := e.slot(ofRemoval)
+	if known := c.in(s); known == nil || e.Time.Sub(known.From) > justChanged {
+		c.set(s, c.of(e, sighting.AliasRemoved, ""), e.Time)
+		c.limit(s, e.Time)
+	}
+	if command.User != "" {
+		c.in(s).Saw = c.ordered(e, sighting.AliasRemoved, command)
+	}
 }
 
 // order returns the latest command of a kind for the alias of an entry, or for the whole host.
@@ -169,7 +184,7 @@ func (c *causes) readCommand(e Entry) {
 	switch {
 	case e.Error != "":
 	case kind == Delete:
-		c.add(c.ordered(e, sighting.AliasRemoved, e), e, 0)
+		c.noteRemoval(e, e)
 	case kind == Remove:
 		c.add(sighting.Cause{Code: sighting.HostRemoved, Host: e.Target, User: e.User, From: c.host}, e, 0)
 	case isEnd:

@@ -231,7 +231,7 @@ func (r Reason) fill(text string, name namer, alias string) string {
 	}
 	return strings.NewReplacer(
 		"{node}", name(r.Node), "{other}", name(r.Other), "{hosts}", brief(hosts), "{alias}", alias,
-		"{product}", r.Product, "{detail}", withoutStop(r.Detail), "{user}", name.operator(r.User, r.From), "{keys}", strings.Join(r.Keys, ", "),
+		"{product}", r.Product, "{detail}", withoutStop(r.Detail), "{user}", name.operator(r.User, r.From), "{keys}", brief(r.Keys),
 		"{seconds}", exactly(seconds(r.Seconds)),
 	).Replace(shell.QuoteIn(text, "{alias}", alias))
 }

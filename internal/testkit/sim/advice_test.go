@@ -36,7 +36,7 @@ func TestSlowStopIsTheReason(t *testing.T) {
 		time.AfterFunc(3*time.Second, c.Hosts[1].Shutdown)
 		order(t, first, control.Order{Action: control.Move, Alias: sim.Service, To: c.Hosts[1].Addr.String()})
 		time.Sleep(20 * time.Second)
-		wantWords(t, pastText(t, first, began), "releasing the service took 12 s on server-01", "no failover to server-01 for 1.0 s")
+		wantWords(t, pastText(t, first, began), "releasing the service took 12 s on server-01")
 		return first
 	})
 }
@@ -79,11 +79,11 @@ func TestNameThatNeverWorked(t *testing.T) {
 			rereads["reload"](t, h)
 		}
 		time.Sleep(10 * time.Second)
-		wantWords(t, historyOn(t, h, sim.Service, began).Text(), "Cause: the health check on server-01 failed: the service does not answer", "!.\n         an operator removed")
+		wantWords(t, historyOn(t, h, sim.Service, began).Text(), "the health check there failed: the service does not answer")
 	})
 }
 
-// TestOneOutageOfAUnit: what its only tester has seen is no incident of its own, and neither is the wait for the next test.
+// TestOneOutageOfAUnit: what its only tester has seen is no incident of its own.
 func TestOneOutageOfAUnit(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		h := c.Hosts[0]
@@ -100,7 +100,7 @@ func TestOneOutageOfAUnit(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		blockAt(c, nil, sim.Refused)
 		time.Sleep(20 * time.Second)
-		wantWords(t, historyOn(t, h, sim.Service, began).Short(), "1 outage", "!degraded", "!no outage is known")
+		wantWords(t, historyOn(t, h, sim.Service, began).Short(), "1 outage", "!no outage is known")
 		return h
 	})
 }

@@ -25,15 +25,15 @@ func TestHistoryEndsWithStatus(t *testing.T) {
 				}
 				return ""
 			})
-			wantWords(t, historySince(t, asked, began), "Resolved at", "!Not resolved")
+			wantWords(t, historySince(t, asked, began), "cannot start on server-02", "!Not resolved")
 			time.Sleep(time.Minute)
 		}
 		return c.Hosts[0]
 	})
 }
 
-// TestOutageEndsWithStatus: the same holds for a state.
-func TestOutageEndsWithStatus(t *testing.T) {
+// TestLongOutageEnds: also when looks have become rare, the history has its end within seconds.
+func TestLongOutageEnds(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		reloadClientCheck(t, c, goodCheck)
 		time.Sleep(10 * time.Second)
@@ -43,6 +43,7 @@ func TestOutageEndsWithStatus(t *testing.T) {
 		wantWords(t, historySince(t, c.Hosts[2], began), "Not resolved")
 		blockAt(c, nil, sim.Dropped)
 		becomesUp(t, c, time.Minute)
+		time.Sleep(5 * time.Second)
 		wantWords(t, historySince(t, c.Hosts[2], began), "was down", "!Not resolved")
 		return c.Hosts[0]
 	})

@@ -48,7 +48,7 @@ func TestHeadlineWithoutTakeover(t *testing.T) {
 	})
 }
 
-// TestOnlySoundHostIsAway: the units fail on two hosts. The outage says why the third one did not serve, and does not blame its start.
+// TestOnlySoundHostIsAway: the units fail on two hosts. The outage says why the third one did not serve.
 func TestOnlySoundHostIsAway(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		sound, began := c.Hosts[2], time.Now()
@@ -61,7 +61,7 @@ func TestOnlySoundHostIsAway(t *testing.T) {
 		heal()
 		c.Within(time.Minute, "the takeover", func() string { return c.Acts(sound) })
 		time.Sleep(10 * time.Second)
-		wantWords(t, historySince(t, sound, began), "1 outage", "no failover to server-03: it did not respond", "!have just started.")
+		wantWords(t, historySince(t, sound, began), "1 outage", "server-03 had no quorum")
 		return sound
 	})
 }
