@@ -139,9 +139,9 @@ func (e Evidence) bothActive(c Sighting[Cause]) []Sighting[Cause] {
 			since = views[i].From
 		}
 		both.From = latest(both.From, since)
-		for _, w := range log.Watch.Between(since, both.To) { // a daemon that stands still loses its addresses
-			if _, ranBefore := log.Watch.At(w.From.Add(-1)); !ranBefore {
-				both.From = latest(both.From, w.From)
+		for _, own := range log.Causes { // a daemon that stands still loses its addresses
+			if own.Saw.Code == Stalled && own.From.Before(both.To) {
+				both.From = latest(both.From, own.To)
 			}
 		}
 	}

@@ -252,7 +252,8 @@ func (q inquiry) obstacles(failed []Sighting[Cause], isStranded bool) (all []Sig
 	isVague := func(c Sighting[Cause]) bool { return c.Saw.Code == Meanwhile }
 	for _, c := range slices.Concat(slices.DeleteFunc(slices.Clone(found), isVague), found) {
 		isTold := func(d Sighting[Cause]) bool {
-			return d.Saw.Host == c.Saw.Host || isVague(c) && d.Saw.Problem == c.Saw.Problem
+			isSameCut := c.Saw.Code == Unheard && d.Saw.Code == Unheard
+			return d.Saw.Host == c.Saw.Host || isSameCut || isVague(c) && d.Saw.Problem == c.Saw.Problem
 		}
 		if !slices.ContainsFunc(failed, isTold) && !slices.ContainsFunc(all, isTold) {
 			c.Saw.Code = ofStandbys[c.Saw.Code]

@@ -153,6 +153,12 @@ func (t *teller) removals() (all []Incident) {
 	}
 	for end, subjects := range gone {
 		in := newIncident(span{end, end}, subjects)
+		isRemoval := func(c seenCause) bool {
+			return c.Saw.Code == sighting.AliasRemoved && c.Saw.Subject == subjects[0] && c.From.Sub(end).Abs() < atOnce
+		}
+		if i := slices.IndexFunc(t.past.Causes, isRemoval); i >= 0 {
+			t.explain(&in, t.past.Causes[i:i+1])
+		}
 		in.Title, in.Removed = terminal.Printable("no host publishes "+t.describe(subjects)+" any more"), true
 		all = append(all, in)
 	}

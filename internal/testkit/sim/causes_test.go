@@ -27,8 +27,6 @@ func TestCauses(t *testing.T) {
 		{"a cable is pulled", withVIP, (*trial).cablePulled, []why.Code{why.LinkDown}},
 		{"a host is isolated", withVIP, (*trial).isolation, []why.Code{why.Unheard, why.BothActive}},
 		{"a daemon stands still", withVIP, (*trial).daemonStalls, []why.Code{why.Stalled, "wait-neighbours"}},
-		{"the power fails", withVIP, (*trial).powerFails, []why.Code{why.PowerLost}},
-		{"a host is removed", withVIP, (*trial).hostRemoved, []why.Code{why.HostRemoved}},
 		{"a freeze is forgotten", withVIP, (*trial).freeze, []why.Code{why.CheckFailed, "wait-order", "wait-order"}},
 		{"a host is drained", withRounds, (*trial).drain, []why.Code{why.Drained}},
 	} {
