@@ -26,12 +26,3 @@ func (e *Entry) CommandKind() cause.Order {
 	}
 	return ""
 }
-
-// MovedTo returns the name or address that the words of a move have for its target, "" for other
-// entries. It is for entries without a Target.
-func (e *Entry) MovedTo() string {
-	if label, isMove := strings.CutPrefix(e.Why, movedWords); isMove {
-		return label
-	}
-	return ""
-}
