@@ -16,7 +16,7 @@ const (
 	// faultBytes is the room of all records, about 5,000, but for planned work. That has plannedBytes.
 	faultBytes, plannedBytes = 3 << 20, 1 << 20
 	// subjectBytes is how much of each room one subject can have, so that its records fit a reply.
-	subjectBytes = 1 << 20
+	subjectBytes = 2 << 20
 	maxSubjects  = 10_000
 	// Of one outage or cover:
 	maxPieces, maxOpen, maxHosts, maxKeys, maxText = 64, 16, 256, 16, 512

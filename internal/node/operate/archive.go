@@ -54,7 +54,7 @@ func aheadOf(sent time.Time) time.Duration { return time.Since(sent) - callTimeo
 
 func (c *Commands) handleSightings(_ context.Context, _ netip.Addr, args sightingsArgs) *sightingsReply {
 	now, x := time.Now(), args.Shifted(aheadOf(args.Now))
-	return &sightingsReply{now, c.sightings.Log(c.Journal, c.View().Self(), now).Extract(x)}
+	return &sightingsReply{now, c.sightings.Read(c.Journal, c.View().Self(), now).Extract(x)}
 }
 
 func (c *Commands) handleOutages(_ context.Context, _ netip.Addr, args outagesArgs) outagesReply {

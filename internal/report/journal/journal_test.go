@@ -44,15 +44,23 @@ func (d *disk) write(path string, data []byte, flags int) error {
 // run runs a journal on the disk until the returned function is called.
 func (d *disk) run(t *testing.T, log *logtest.Log) (j *Journal, stop func()) {
 	t.Helper()
-	j = New(Options{
+	j = New(d.options(log))
+	return j, start(t, j.Run)
+}
+
+func (d *disk) options(log *logtest.Log) Options {
+	return Options{
 		Path: d.path, Log: log.Logger(),
 		Replace: func(path string, data []byte) error { return d.write(path, data, os.O_CREATE|os.O_TRUNC) },
 		Append:  func(path string, data []byte) error { return d.write(path, data, os.O_APPEND) },
-	})
+	}
+}
+
+func start(t *testing.T, run func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- j.Run(ctx) }()
-	return j, func() {
+	go func() { ended <- run(ctx) }()
+	return func() {
 		cancel()
 		if err := <-ended; err != nil {
 			t.Error(err)

@@ -116,6 +116,9 @@ func (s *Outages) load() {
 			foreign = append(foreign, line...)
 		case err != nil, stored.Format != outagesFormat:
 		case stored.Boot == boot:
+			if !stored.Booted.Equal(booted) { // after another boot, only the file knows of a step
+				s.file.outdate()
+			}
 			archive.Restore(stored.Item, booted.Sub(stored.Booted), time.Now())
 		default:
 			stored.IsOfEarlierBoot = true

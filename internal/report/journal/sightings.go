@@ -50,8 +50,8 @@ type Follower struct {
 	reader *reader
 }
 
-// Log returns what the host of a journal has seen until now.
-func (f *Follower) Log(j *Journal, host netip.Addr, now time.Time) sighting.Log {
+// Read returns what the host of a journal has seen until now.
+func (f *Follower) Read(j *Journal, host netip.Addr, now time.Time) sighting.Log {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	entries, next, whole := j.After(f.cursor, maxRead)
