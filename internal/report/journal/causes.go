@@ -211,11 +211,7 @@ func (c *causes) readPeer(e Entry) {
 		}
 	case Seen:
 		if e.Status == string(Inactive) || e.Status == string(Unhealthy) {
-			what := of(cmp.Or(releases[e.Cause.Code], sighting.Unknown))
-			if move := c.order(e, cause.MoveOrder); e.Status == string(Inactive) && e.Time.Sub(move.Time) < justChanged {
-				what.Code, what.Other, what.User = sighting.Moved, move.Target, move.User
-			}
-			c.add(what, e, 0)
+			c.add(of(cmp.Or(releases[e.Cause.Code], sighting.Unknown)), e, 0)
 		}
 	}
 }
