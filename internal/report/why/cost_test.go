@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +22,12 @@ func travelled[T any](b *testing.B, sent T) (got T) {
 		b.Fatal(err)
 	}
 	return got
+}
+
+func cpuTime() time.Duration {
+	var used syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // the arguments are valid
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
 // BenchmarkGathering is mrkmctl why --since for a name that has failed 1,000 times on ten hosts, with the work of all ten.
@@ -62,6 +69,8 @@ func BenchmarkGathering(b *testing.B) {
 		"newcomer": func() *sighting.Archive { return new(sighting.Archive) },
 	} {
 		b.Run(name, func(b *testing.B) {
+			before := cpuTime()
+			defer func() { b.ReportMetric((cpuTime()-before).Seconds()/float64(b.N), "cpu-s/op") }()
 			for b.Loop() {
 				a := archive()
 				lack := a.Lack(hosts)

@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"net/netip"
+	"regexp"
 	"strings"
 	"time"
 
@@ -223,17 +224,37 @@ func (r Reason) text() string {
 // namer returns how people know a host.
 type namer func(netip.Addr) string
 
+var placeholder = regexp.MustCompile(`\{[a-z]+\}`)
+
 // fill returns a text with the data of a reason. What others have written stays as it is.
 func (r Reason) fill(text string, name namer, alias string) string {
 	var hosts []string
 	for _, h := range r.Hosts {
 		hosts = append(hosts, name(h))
 	}
-	return strings.NewReplacer(
-		"{node}", name(r.Node), "{other}", name(r.Other), "{hosts}", brief(hosts), "{alias}", alias,
-		"{product}", r.Product, "{detail}", withoutStop(r.Detail), "{user}", name.operator(r.User, r.From), "{keys}", brief(r.Keys),
-		"{seconds}", exactly(seconds(r.Seconds)),
-	).Replace(shell.QuoteIn(text, "{alias}", alias))
+	return placeholder.ReplaceAllStringFunc(shell.QuoteIn(text, "{alias}", alias), func(word string) string {
+		switch word {
+		case "{node}":
+			return name(r.Node)
+		case "{other}":
+			return name(r.Other)
+		case "{hosts}":
+			return brief(hosts)
+		case "{alias}":
+			return alias
+		case "{product}":
+			return r.Product
+		case "{detail}":
+			return withoutStop(r.Detail)
+		case "{user}":
+			return name.operator(r.User, r.From)
+		case "{keys}":
+			return brief(r.Keys)
+		case "{seconds}":
+			return exactly(seconds(r.Seconds))
+		}
+		return word
+	})
 }
 
 // short returns a reason in words, without its error or note.
