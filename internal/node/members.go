@@ -101,11 +101,17 @@ func (c *Core) noteReplaced(host catalog.Owner, last time.Time) {
 // noteMissed records a silence of a host. Those of several hosts show later which one was cut off.
 // If the journal has the host as lost, that entry has the silence. It lacks a death that was over at once.
 func (c *Core) noteMissed(host catalog.Owner, silence time.Duration) {
-	c.Look.Set()
 	if lost, was := c.losses.LoadAndDelete(host); was && time.Since(lost.(time.Time)) < silence {
 		return
 	}
 	c.journal.Add(journal.Entry{Event: journal.Missed, Peer: host, Seconds: silence.Seconds()})
+}
+
+// noteRest takes until when the sender of heartbeats waits; zero: it has woken. What is tested then needs no timer of its own.
+func (c *Core) noteRest(until time.Time) {
+	if c.journal.Expect(until); !until.IsZero() {
+		c.NoteHeartbeats()
+	}
 }
 
 // noteDeaf records that no packet arrives. If two hosts miss each other, nothing else shows which one is cut off.

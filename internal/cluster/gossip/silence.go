@@ -100,3 +100,19 @@ func (p *peers) aliveSince(o catalog.Owner) time.Time {
 	}
 	return time.Time{}
 }
+
+// LastPacket returns when any other node was heard last, or when this one started.
+func (g *Gossip) LastPacket() time.Time { return g.admission.latest() }
+
+// Overdue returns the nodes that this one asks for heartbeats, and whose last one is older than a time and than three intervals.
+func (g *Gossip) Overdue(after time.Duration) (all []catalog.Owner) {
+	h, now := g.heartbeats, time.Now()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for o := range h.wanted {
+		if p := h.heard[o.Unmap()]; p != nil && !p.life.Last.IsZero() && now.Sub(p.life.Last) > max(after, 3*p.life.Every) {
+			all = append(all, o)
+		}
+	}
+	return all
+}

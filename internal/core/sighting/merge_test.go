@@ -71,9 +71,10 @@ func randomOf[T comparable](r *rand.Rand, values ...T) (track Track[T]) {
 
 // said has the claims of the stories.
 var said = map[string]Claim{
-	"hears": {availability.Up, Hearsay}, "unsure": {availability.Unknown, FirstHand},
-	"serves": {availability.Up, FirstHand}, "degraded": {availability.Degraded, FirstHand}, "down": {availability.Down, FirstHand},
-	"passes": {availability.Up, Tested}, "fails": {availability.Down, Tested},
+	"hears": {State: availability.Up, Weight: Hearsay}, "unsure": {State: availability.Unknown, Weight: FirstHand},
+	"serves": {State: availability.Up, Weight: FirstHand}, "degraded": {State: availability.Degraded, Weight: FirstHand}, "down": {State: availability.Down, Weight: FirstHand},
+	"broken": {State: availability.Down, Weight: FirstHand, Certain: true}, "errors": {State: availability.Down, Weight: Tested, Certain: true},
+	"passes": {State: availability.Up, Weight: Tested}, "fails": {State: availability.Down, Weight: Tested},
 }
 
 func TestLaneHasNoGapsAndIgnoresTheOrderOfLogs(t *testing.T) {
@@ -134,7 +135,7 @@ func TestHeaviestWitnessDecides(t *testing.T) {
 		"serves, hears, hears":             "up",
 		"down, hears, hears":               "down",
 		"serves, hears fails, hears fails": "down",
-		"down, hears passes":               "up",
+		"serves alone, down passes":        "up",
 		"serves alone, down, down":         "down",
 		"serves, hears, down fails alone":  "up",
 		"serves, unsure":                   "up",
@@ -148,12 +149,19 @@ func TestHeaviestWitnessDecides(t *testing.T) {
 		"serves, down":                      "unknown",
 		"serves alone, down alone":          "unknown",
 		"serves, degraded":                  "degraded",
+		// A host that hears no server can be outvoted, but not by hearsay.
+		"serves, hears, down":                "up",
+		"serves, hears, down, down":          "unknown",
+		"serves, hears passes, down, down":   "degraded",
+		"broken, hears passes, hears passes": "degraded",
 		// One tester is only one client.
 		"serves, hears fails":    "degraded",
 		"degraded, hears fails":  "degraded",
+		"serves, hears errors":   "down",
 		"down, hears fails":      "down",
 		"degraded, hears passes": "degraded",
 		// The others may serve without a host that is alone.
+		"hears alone, off":             "down",
 		"down alone, missing":          "down",
 		"down alone, missing, missing": "unknown",
 	} {

@@ -42,22 +42,34 @@ func prolonged[T comparable](t Track[T], p prolonging) (all Track[T]) {
 	return all
 }
 
-// Since returns when the state began with which a lane ends, across the pause of a handover and the unseen time
-// of a restart; zero: it ends otherwise. orEarlier reports that nobody saw the subject up until then.
-func Since(lane Lane, state availability.State) (since time.Time, orEarlier bool) {
+// Beginning is that of a state which lasts.
+type Beginning struct {
+	// Since is zero if the lane ends with another state. Unbroken is since when nobody has lost sight of it.
+	Since, Unbroken time.Time
+	// OrEarlier reports that nobody saw the subject up until Since.
+	OrEarlier bool
+}
+
+// BeginningOf returns when the state began with which a lane ends, across the pause of a handover and the unseen time of a restart.
+func BeginningOf(lane Lane, state availability.State) (b Beginning) {
 	var pause, unseen time.Duration
+	isBroken := false
 	for _, s := range slices.Backward(lane) {
 		switch s.Saw {
 		case state:
-			since, pause, unseen = s.From, 0, 0
+			isBroken = isBroken || !b.Since.IsZero() && pause+unseen > availability.HandOver
+			if b.Since, pause, unseen = s.From, 0, 0; !isBroken {
+				b.Unbroken = s.From
+			}
 		case availability.Unknown:
 			unseen += s.Length()
 		default:
 			pause += s.Length()
 		}
+		b.OrEarlier = s.Saw != availability.Up || b.Since.Sub(s.To) > moment
 		if pause > availability.HandOver || unseen > availability.Takeover {
-			return since, s.Saw != availability.Up || since.Sub(s.To) > moment
+			break
 		}
 	}
-	return since, true
+	return b
 }

@@ -18,6 +18,8 @@ const (
 	// erratic is how many recent glitches make a tester a poor witness, as on a lossy network. It then
 	// records nothing but a row of beyondLoss failures.
 	erratic, beyondLoss = 3, 8
+	// beyondChance is how many errors in a row a server has to answer. One of its backends can cause fewer.
+	beyondChance = 4
 	// manyFindings is how many changes at one time can each have their own error.
 	manyFindings = 10
 )
@@ -28,6 +30,25 @@ type finding struct {
 	since, until time.Time // its first result, and the end of its latest one
 	active       netip.Addr
 	failure      string
+	answered     bool // see [journal.Answered]
+}
+
+// begin notes the beginning of a test.
+func (s *series) begin(now time.Time) {
+	if len(s.unpassed) < availability.ConfirmingFailures {
+		s.unpassed = append(s.unpassed, now)
+	}
+}
+
+// pass takes the beginning of a test that has succeeded. If several before it still hang, the service was down until then.
+func (s *series) pass(began time.Time) {
+	later := slices.DeleteFunc(slices.Clone(s.unpassed), func(t time.Time) bool { return !t.After(began) })
+	hasOvertaken := len(s.unpassed) == availability.ConfirmingFailures && s.unpassed[len(s.unpassed)-1].Before(began)
+	if hasOvertaken && s.found.state == availability.Up {
+		s.hung = finding{state: availability.Down, since: s.unpassed[0], until: began, active: s.id.active, failure: "no answer"}
+		s.found.since = began
+	}
+	s.unpassed = later
 }
 
 // find updates the finding of a series after a test. A success proves the time of its end, and failures that of their beginning.
@@ -42,6 +63,7 @@ func (s *series) find(now time.Time) {
 		return
 	default:
 		next.state, next.since, next.failure = availability.Down, s.failingSince, s.err.Error()
+		next.answered = s.failures >= beyondChance && s.isAnswered()
 	}
 	if next.state == s.found.state {
 		next.since = s.found.since
@@ -51,16 +73,29 @@ func (s *series) find(now time.Time) {
 
 // record writes the findings that have changed. A check that has never succeeded has none. The caller holds mu.
 func (t *Tester) record(now time.Time) {
-	found := map[string]finding{}
+	found, hung := map[string]finding{}, map[string]finding{}
 	for alias, s := range t.series {
 		if s.found.state != availability.Unknown && t.state.ProvenCheck(alias) == s.id.fingerprint {
 			found[alias] = s.found
 		}
+		if s.hung.state == availability.Down {
+			hung[alias], s.hung = s.hung, finding{}
+		}
 	}
+	if len(hung) > 0 {
+		meanwhile := maps.Clone(found)
+		maps.Copy(meanwhile, hung)
+		t.write(meanwhile, now)
+	}
+	t.write(found, now)
+}
+
+// write adds the entries by which the findings differ from those in force.
+func (t *Tester) write(found map[string]finding, now time.Time) {
 	changes := map[string]journal.Entry{}
 	for _, aliases := range []map[string]finding{found, t.recorded} {
 		for alias := range aliases {
-			if before, f := t.recorded[alias], found[alias]; before.state != f.state || before.active != f.active {
+			if before, f := t.recorded[alias], found[alias]; before.state != f.state || before.active != f.active || before.answered != f.answered {
 				changes[alias] = f.entryAfter(before, now)
 			}
 		}
@@ -79,6 +114,9 @@ func (f finding) entryAfter(before finding, now time.Time) journal.Entry {
 		e.Peer, e.Unnoticed = before.active, ago(before.until)
 		return e
 	}
+	if f.answered {
+		e.Reason = journal.Answered
+	}
 	if e.Unnoticed = ago(f.since); before.state != availability.Unknown {
 		e.Seconds = ago(before.until)
 	}
@@ -91,7 +129,8 @@ func merged(changes map[string]journal.Entry) (all []journal.Entry) {
 		e := changes[alias]
 		i := slices.IndexFunc(all, func(other journal.Entry) bool {
 			isAsOld := int(other.Unnoticed) == int(e.Unnoticed) && int(other.Seconds) == int(e.Seconds)
-			return isAsOld && other.Status == e.Status && other.Peer == e.Peer && (other.Error == e.Error || len(changes) > manyFindings)
+			isAlike := other.Status == e.Status && other.Reason == e.Reason && other.Peer == e.Peer
+			return isAsOld && isAlike && (other.Error == e.Error || len(changes) > manyFindings)
 		})
 		if i < 0 {
 			i, all = len(all), append(all, e)

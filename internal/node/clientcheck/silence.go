@@ -26,6 +26,7 @@ func (t *Tester) testSilentHosts(ctx context.Context, testing *sync.WaitGroup, n
 		case s.unpolled.After(now):
 		case !s.unpolled.IsZero() && t.isSilent(alias, s) && t.state.ProvenCheck(alias) == c.fingerprint:
 			s.unpolled = now.Add(testInterval)
+			s.begin(now)
 			testing.Go(func() { t.testSilentHost(ctx, c, s, now) })
 		default:
 			s.unpolled, s.found.state = time.Time{}, availability.Unknown

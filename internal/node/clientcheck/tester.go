@@ -63,7 +63,10 @@ type series struct {
 	succeedingSince time.Time
 	// glitches include those at earlier active hosts.
 	glitches availability.Glitches
-	found    finding
+	// found is what its tests show now, and hung an outage that was over before they timed out.
+	found, hung finding
+	// unpassed has the beginnings of the first tests since the latest success.
+	unpassed []time.Time
 }
 
 // seriesID differs if earlier results say nothing about the present.
@@ -162,6 +165,9 @@ func (t *Tester) test(ctx context.Context, c clientCheck, s *series, delay time.
 		return
 	}
 	began := time.Now()
+	t.mu.Lock()
+	s.begin(began)
+	t.mu.Unlock()
 	err := t.run(ctx, c)
 	if ctx.Err() != nil {
 		return // the daemon stops
@@ -210,6 +216,11 @@ func (s *series) add(began time.Time, err error) {
 		}
 		return
 	}
+	if errors.Is(err, check.ErrUnknown) {
+		s.unpassed = nil
+	} else if err == nil {
+		s.pass(began)
+	}
 	hasSucceeded := !s.succeedingSince.IsZero()
 	if err == nil && s.failures > 0 && hasSucceeded {
 		s.glitches.Add(s.failingSince, s.err.Error())
@@ -241,7 +252,12 @@ func (s *series) result(now time.Time, proven string) result {
 	if s.err != nil {
 		r.Failures, r.FailingFor, r.Error = s.failures, now.Sub(s.failingSince), s.err.Error()
 		r.FromFirst = s.succeedingSince.IsZero()
-		r.Answered = check.IsAnswered(s.err) && !errors.Is(s.err, context.DeadlineExceeded) // the beginning of an answer names nothing
+		r.Answered = s.isAnswered()
 	}
 	return r
+}
+
+// isAnswered reports whether the latest error is about what a server has sent. The beginning of an answer names nothing.
+func (s *series) isAnswered() bool {
+	return check.IsAnswered(s.err) && !errors.Is(s.err, context.DeadlineExceeded)
 }

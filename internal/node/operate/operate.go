@@ -95,6 +95,7 @@ type Commands struct {
 	defaultRoutes                                  machine.DefaultRoutes
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
+	overdue atomic.Int32 // how many hosts send no heartbeats
 	// statics has the static names of that look, and firstLook is when WatchStates began.
 	statics   atomic.Pointer[[]string]
 	firstLook atomic.Pointer[time.Time]

@@ -24,7 +24,9 @@ const (
 	closelyWatched = 10 * time.Minute
 	// justSilent is for how long a last heartbeat is the beginning of an outage that is found now.
 	justSilent = 30 * time.Second
-	// aloneAfter is how long no packet comes until a host that misses others is a poor witness.
+	// silentAfterBeats is for how long heartbeats stay away until a look takes their host for silent. That moves nothing.
+	silentAfterBeats = 1500 * time.Millisecond
+	// aloneAfter is how long no packet comes until a host is a poor witness.
 	aloneAfter = 2500 * time.Millisecond
 )
 
@@ -43,7 +45,9 @@ func (c *Commands) WatchStates(ctx context.Context) error {
 		look := c.look(asked)
 		c.lasting.Store(new(c.noteStates(look)))
 		c.statics.Store(&look.Statics)
-		if c.raised.MayHarm(closelyWatched) {
+		// A host that has just lost the others is soon alone, or hears them again.
+		isCutOff := !look.AloneSince.IsZero() || c.overdue.Load() > 0 && time.Since(c.Gossip.LastPacket()) > silentAfterBeats
+		if c.raised.MayHarm(closelyWatched) || isCutOff && time.Since(c.Gossip.LastPacket()) < justSilent {
 			continue
 		}
 		select {
@@ -65,19 +69,18 @@ func (c *Commands) WatchLinks(ctx context.Context) error {
 	return nil
 }
 
-// NoteSilent takes a host that is not heard. If that is new, this one may be alone.
-func (c *Commands) NoteSilent(host netip.Addr) {
-	if silence := c.Gossip.Silence(host); silence > 0 && silence < 2*aloneAfter && !c.aloneSince().IsZero() {
+// NoteHeartbeats asks for a look if those of a host have ended, or come again. The sender calls it with each round.
+func (c *Commands) NoteHeartbeats() {
+	if n := int32(len(c.Gossip.Overdue(silentAfterBeats))); c.overdue.Swap(n) != n {
 		c.Look.Set()
 	}
 }
 
-// aloneSince returns [journal.Look.AloneSince].
+// aloneSince returns [journal.Look.AloneSince]. Gossip probes another host ten times in its lifetime.
 func (c *Commands) aloneSince() time.Time {
-	isMissed := func(h roster.Host) bool {
-		return !h.Own && !h.IsGone() && (h.IsSilent() || c.missesHeartbeats(h.Address))
-	}
-	if last := c.Gossip.LastPacket(); time.Since(last) > aloneAfter && slices.ContainsFunc(roster.Hosts(c.View(), nil), isMissed) {
+	last := c.Gossip.LastPacket()
+	mayRun := func(h roster.Host) bool { return !h.Own && !h.IsGone() }
+	if time.Since(last) > max(aloneAfter, c.Config().Gossip.NodeLifetime/4) && slices.ContainsFunc(roster.Hosts(c.View(), nil), mayRun) {
 		return last
 	}
 	return time.Time{}
@@ -119,7 +122,13 @@ func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless
 func (c *Commands) look(asked time.Time) journal.Look {
 	self := c.View().Self()
 	statics := c.checkedStatics()
-	sight := availability.Sight{Services: c.ownServices(), Local: c.localSubjects(statics)}
+	contacts := roster.Contacts{}
+	for _, host := range c.Gossip.Overdue(silentAfterBeats) {
+		if roster.HostOf(c.View(), host, nil).IsAlive() {
+			contacts[host] = roster.Silent
+		}
+	}
+	sight := availability.Sight{Services: c.ownServices(contacts), Local: c.localSubjects(statics)}
 	sight.ResolverOf = map[netip.Addr][]string{self: c.dnsAliases()}
 	sight.Occupied, sight.Outside, sight.InFlux = c.occupied(), c.Gossip.Excluded() != "", c.Gossip.IsInFlux()
 	for _, p := range c.ownProblems() {
@@ -129,7 +138,7 @@ func (c *Commands) look(asked time.Time) journal.Look {
 	}
 	hasSilentHost := func(s roster.Service) bool { return slices.ContainsFunc(s.Candidates, roster.Candidate.IsSilent) }
 	if len(sight.Occupied) > 0 || slices.ContainsFunc(sight.Services, hasSilentHost) || slices.ContainsFunc(sight.Problems, isOutbound) {
-		sight.Hosts = roster.Hosts(c.View(), nil)
+		sight.Hosts = roster.Hosts(c.View(), contacts)
 	}
 	sight.Silent = c.lastHeartbeats(sight)
 	return journal.Look{
@@ -176,13 +185,13 @@ func (c *Commands) ownWords(p problem.Problem) problem.Words {
 }
 
 // ownServices returns the aliases that this host publishes by its file; none while the table lacks other hosts.
-func (c *Commands) ownServices() (all []roster.Service) {
+func (c *Commands) ownServices(contacts roster.Contacts) (all []roster.Service) {
 	if !wake.IsClosed(c.Gossip.Complete()) {
 		return nil
 	}
 	view, listed := c.View(), map[string]bool{}
 	for _, alias := range c.Config().Published() {
-		s := c.withReplacedSilent(roster.ServiceOf(view, alias.Name, nil))
+		s := roster.ServiceOf(view, alias.Name, contacts)
 		_, publishes := s.Candidate(view.Self())
 		isTaken := len(s.Candidates) == 0 && len(s.Ignored) > 0 && c.names.wasServed(s.Name)
 		if (publishes || isTaken) && !listed[s.Name] {
@@ -190,17 +199,6 @@ func (c *Commands) ownServices() (all []roster.Service) {
 		}
 	}
 	return all
-}
-
-// withReplacedSilent marks the hosts that were replaced because their heartbeats have ended. If the next host
-// goes, too, the table calls such a host active again, until gossip finds it dead.
-func (c *Commands) withReplacedSilent(s roster.Service) roster.Service {
-	for i, host := range s.Candidates {
-		if !host.Own && host.Serves() && !s.IsLastActive(host) && c.missesHeartbeats(host.Address) {
-			s.Candidates[i].Contact = roster.Silent
-		}
-	}
-	return s
 }
 
 // localSubjects returns the listeners, the checked static names and the resolver of this host.

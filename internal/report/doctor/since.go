@@ -48,9 +48,9 @@ func (x *search) dated(s availability.Standing) availability.Standing {
 	}
 	lasting := slices.DeleteFunc(slices.Clone(x.lasting[s.Subject]), func(p hostPeriod) bool { return p.State != s.State })
 	slices.SortFunc(lasting, func(a, b hostPeriod) int { return a.From.Compare(b.From) })
-	switch since, orEarlier := sighting.Since(x.seen.Lane(s.Subject, time.Time{}), s.State); {
-	case s.State.IsHarm() && !since.IsZero():
-		s.Since, s.OrEarlier, s.Unnoticed = since, orEarlier, 0
+	switch b := sighting.BeginningOf(x.seen.Lane(s.Subject, time.Time{}), s.State); {
+	case s.State.IsHarm() && !b.Since.IsZero():
+		s.Since, s.OrEarlier, s.Unnoticed = b.Since, b.OrEarlier, b.Unbroken.Sub(b.Since)
 	case len(lasting) > 0:
 		s.Since, s.OrEarlier, s.Unnoticed = lasting[0].From, false, 0
 	case s.State.IsHarm(): // no host has compared it with the time before

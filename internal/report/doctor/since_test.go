@@ -39,7 +39,7 @@ func TestLengthOfOutageComesFromLane(t *testing.T) {
 		"on one host":             {"SSSSSSSSSSDDDDD", "", "5 s"},
 		"across a move":           {"hhhhhhhhhhhDDDD", "SSSSDDDDDDhhhhh", "11 s"},
 		"the other host helped":   {"SSDDhhhhhhhDDDD", "hhhhSSSSSSShhhh", "4 s"},
-		"across a restart":        {"SSSSDDD....DDDD", "", "11 s"},
+		"across a restart":        {"SSSSDDD....DDDD", "", "up to 11 s"},
 		"its beginning is unseen": {"...........DDDD", "", "at least 4 s"},
 		"after a degraded time":   {"SSSSdddddddDDDD", "", "at least 4 s"},
 	} {

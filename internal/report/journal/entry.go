@@ -97,6 +97,9 @@ const (
 	// Found is the reason if Peer was active already when this node met it.
 	Found = "found"
 
+	// Answered is the reason of Tried if the errors are answers of a server, and too many to be chance.
+	Answered = "answered"
+
 	// Released is the reason of Stopped if the daemon has withdrawn its records, and has kept nothing for the next start.
 	Released = "released"
 

@@ -40,7 +40,7 @@ func (v *views) read(e Entry) {
 	switch e.Event {
 	case Stopped:
 		v.watch.Cut(e.Time)
-	case Unseen:
+	case Unseen, Stalled:
 		v.watch.Erase(e.Time.Add(-duration(e.Seconds)), e.Time)
 	case Alone, Deaf:
 		v.noteCompany(sighting.Alone, v.began(e))
@@ -119,6 +119,7 @@ func (v *views) readState(e Entry) {
 		v.hasStates = true
 	}
 	claim := sighting.Claim{State: availability.ParseState(e.Status), Weight: sighting.FirstHand}
+	claim.Certain = claim.State == availability.Down && !e.Vacant
 	if claim.State == availability.Up && e.Kind == availability.Service && !e.Serves {
 		claim.Weight = sighting.Hearsay
 	}
@@ -137,15 +138,23 @@ func (v *views) readTests(e Entry) {
 	if e.Alias != "" {
 		names = []string{e.Alias}
 	}
-	state := availability.ParseState(e.Status)
+	claim := sighting.Claim{State: availability.ParseState(e.Status), Weight: sighting.Tested, Certain: e.Reason == Answered}
 	for _, name := range names {
-		tests := &v.of(availability.Service, name).Tests
+		tests, from := &v.of(availability.Service, name).Tests, v.began(e)
 		tests.Cut(v.back(e, max(e.Seconds, e.Unnoticed)))
-		if state != availability.Unknown {
-			tests.Note(sighting.Claim{State: state, Weight: sighting.Tested}, v.began(e), forever)
+		if n := len(*tests); n > 0 && claim.State == availability.Down {
+			if before := (*tests)[n-1]; before.Saw.State == availability.Down && from.Sub(before.To) < testsResume {
+				from = before.To
+			}
+		}
+		if claim.State != availability.Unknown {
+			tests.Note(claim, from, forever)
 		}
 	}
 }
+
+// testsResume is how long tests pause for a restart or a move. If they fail before and after that, nothing has helped.
+const testsResume = 3 * time.Second
 
 // readTakeover takes the time since the last heartbeat of the host that this one replaces. It is over before the next look.
 func (v *views) readTakeover(e Entry) {
@@ -172,9 +181,9 @@ func (v *views) readDuty(e Entry) {
 		note(availability.Up, e.Time)
 	case e.Event == Waited:
 		v.of(availability.Service, e.Alias).Views.Insert(sighting.Claim{State: availability.Down, Weight: sighting.FirstHand}, v.back(e, e.Seconds), e.Time)
-	case own.State == availability.Unknown:
-	case e.Event == Inactive:
+	case e.Event == Taking, e.Event == Inactive && e.Reason != "start":
 		note(availability.Unknown, e.Time)
+	case own.State == availability.Unknown:
 	case e.Event == Unhealthy, e.Event == Unreachable, e.Event == Diverted:
 		note(availability.Down, v.began(e))
 	case e.Event == Healthy, e.Event == Reachable:
