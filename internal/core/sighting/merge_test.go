@@ -71,7 +71,7 @@ func randomOf[T comparable](r *rand.Rand, values ...T) (track Track[T]) {
 
 // said has the claims of the stories.
 var said = map[string]Claim{
-	"hears": {State: availability.Up, Weight: Hearsay}, "unsure": {State: availability.Unknown, Weight: FirstHand},
+	"hears": {State: availability.Up, Weight: Hearsay}, "unsure": {}, "doubts": {State: availability.Unknown, Weight: FirstHand},
 	"serves": {State: availability.Up, Weight: FirstHand}, "degraded": {State: availability.Degraded, Weight: FirstHand}, "down": {State: availability.Down, Weight: FirstHand},
 	"broken": {State: availability.Down, Weight: FirstHand, Certain: true}, "errors": {State: availability.Down, Weight: Tested, Certain: true},
 	"passes": {State: availability.Up, Weight: Tested}, "fails": {State: availability.Down, Weight: Tested},
@@ -149,6 +149,7 @@ func TestHeaviestWitnessDecides(t *testing.T) {
 		"serves, down":                      "unknown",
 		"serves alone, down alone":          "unknown",
 		"serves, degraded":                  "degraded",
+		"serves alone, doubts, down":        "unknown",
 		// A host that hears no server can be outvoted, but not by hearsay.
 		"serves, hears, down":                "up",
 		"serves, hears, down, down":          "unknown",
@@ -161,9 +162,11 @@ func TestHeaviestWitnessDecides(t *testing.T) {
 		"down, hears fails":      "down",
 		"degraded, hears passes": "degraded",
 		// The others may serve without a host that is alone.
-		"hears alone, off":             "down",
-		"down alone, missing":          "down",
-		"down alone, missing, missing": "unknown",
+		"serves alone, serves alone":               "up",
+		"serves alone, serves alone, serves alone": "unknown",
+		"hears alone, off":                         "down",
+		"down alone, missing":                      "down",
+		"down alone, missing, missing":             "unknown",
 	} {
 		if got := stateBy(availability.OfService("web"), story); got.String() != want {
 			t.Errorf("%s: %s, want %s", story, got, want)

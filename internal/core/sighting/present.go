@@ -42,6 +42,9 @@ func prolonged[T comparable](t Track[T], p prolonging) (all Track[T]) {
 	return all
 }
 
+// provenUp is how long a host can seem to serve after a takeover, although it never has.
+const provenUp = 7 * time.Second
+
 // Beginning is that of a state which lasts.
 type Beginning struct {
 	// Since is zero if the lane ends with another state. Unbroken is since when nobody has lost sight of it.
@@ -66,7 +69,7 @@ func BeginningOf(lane Lane, state availability.State) (b Beginning) {
 		default:
 			pause += s.Length()
 		}
-		b.OrEarlier = s.Saw != availability.Up || b.Since.Sub(s.To) > moment
+		b.OrEarlier = s.Saw != availability.Up || s.Length() < provenUp || b.Since.Sub(s.To) > moment
 		if pause > availability.HandOver || unseen > availability.Takeover {
 			break
 		}

@@ -37,10 +37,11 @@ func (s *story) sees(host, letters string, ahead time.Duration) {
 func TestLengthOfOutageComesFromLane(t *testing.T) {
 	for name, c := range map[string]struct{ web1, web2, want string }{
 		"on one host":             {"SSSSSSSSSSDDDDD", "", "5 s"},
-		"across a move":           {"hhhhhhhhhhhDDDD", "SSSSDDDDDDhhhhh", "11 s"},
+		"across a move":           {"hhhhhhhhhhhhhhDDDD", "SSSSSSSDDDDDDhhhhh", "11 s"},
 		"the other host helped":   {"SSDDhhhhhhhDDDD", "hhhhSSSSSSShhhh", "4 s"},
-		"across a restart":        {"SSSSDDD....DDDD", "", "up to 11 s"},
+		"across a restart":        {"SSSSSSSDDD....DDDD", "", "up to 11 s"},
 		"its beginning is unseen": {"...........DDDD", "", "at least 4 s"},
+		"a relapse":               {"SSSSSSSDDDSSSDDDD", "", "at least 4 s"},
 		"after a degraded time":   {"SSSSdddddddDDDD", "", "at least 4 s"},
 	} {
 		for _, ahead := range []time.Duration{0, time.Hour} {

@@ -97,6 +97,9 @@ const (
 	// Found is the reason if Peer was active already when this node met it.
 	Found = "found"
 
+	// OutOfTouch is the reason of a State that is unknown because a host may serve that no other one hears.
+	OutOfTouch = "out-of-touch"
+
 	// Answered is the reason of Tried if the errors are answers of a server, and too many to be chance.
 	Answered = "answered"
 

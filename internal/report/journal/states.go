@@ -48,6 +48,7 @@ type condition struct {
 	withdrawn bool
 	serves    bool // this host does
 	vacant    bool
+	unheard   bool // see [availability.Standing.OutOfTouch]
 	static    bool
 	code      problem.Code // of the worst cause
 	peers     string       // of that cause
@@ -121,7 +122,8 @@ func (look Look) secondsSince(t time.Time) float64 {
 
 // changeTo returns a standing as a change without a date.
 func changeTo(s availability.Standing, look Look) (c change) {
-	c.state, c.vacant, c.lost = s.State, s.Vacant, s.Lost
+	c.state, c.vacant = s.State, s.Vacant
+	c.unheard, c.lost = s.OutOfTouch, s.Lost
 	c.servers, c.serves = s.Servers, slices.Contains(s.Servers, look.Host)
 	for _, i := range s.Causes {
 		if p := look.Problems[i]; p.Harm() > c.cause.Clients {
@@ -153,6 +155,9 @@ func (s *States) date(now availability.Standing, cause problem.Problem, look Loo
 	switch {
 	case !isOld:
 		p.OrEarlier = true
+		return p
+	case now.OutOfTouch && before.vacant && look.Time.Sub(before.lasting.From) < availability.Takeover: // the silent server still answers
+		p.From = before.lasting.From
 		return p
 	case !now.State.IsHarm() || now.State.Compare(before.state) < 0:
 		return p
@@ -230,6 +235,9 @@ func (c change) entry(look Look) Entry {
 	e := Entry{
 		Time: look.Time, Event: State, Status: c.state.String(), Kind: c.lasting.Kind, Unnoticed: look.secondsSince(c.changed),
 		Peer: c.lost, Serves: c.serves, Vacant: c.vacant, At: c.at, Static: c.static,
+	}
+	if c.unheard {
+		e.Reason = OutOfTouch
 	}
 	if c.withdrawn {
 		e.Status = Withdrawn

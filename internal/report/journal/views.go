@@ -23,7 +23,8 @@ type views struct {
 
 	// Of the latest daemon:
 	started, lastSign time.Time
-	hasStates         bool // releases before 0.11 have recorded none
+	lastGood          map[string]time.Time // of each check that has failed
+	hasStates         bool                 // releases before 0.11 have recorded none
 }
 
 // read takes the next entry.
@@ -52,6 +53,10 @@ func (v *views) read(e Entry) {
 		v.readTests(e)
 	case Taking, Active:
 		v.readTakeover(e)
+	case Unhealthy:
+		v.lastGood[e.Alias] = v.began(e)
+	case Inactive:
+		v.readRelease(e)
 	}
 	if !v.hasStates && e.Alias != "" {
 		v.readDuty(e)
@@ -78,6 +83,7 @@ func (v *views) restart(e Entry) {
 	v.watch.Cut(v.lastSign)
 	v.watch.Note(sighting.InTouch, e.Time, forever)
 	v.started, v.lastSign, v.hasStates = e.Time, e.Time, false
+	v.lastGood = map[string]time.Time{}
 }
 
 // began returns to when an entry dates its change back.
@@ -111,6 +117,10 @@ func (v *views) of(kind availability.Kind, name string) *sighting.Sights {
 	return v.subjects[subject]
 }
 
+func firstHand(state availability.State) sighting.Claim {
+	return sighting.Claim{State: state, Weight: sighting.FirstHand}
+}
+
 func (v *views) readState(e Entry) {
 	if !v.hasStates { // from now on, states replace what readDuty has found
 		for _, s := range v.subjects {
@@ -118,10 +128,14 @@ func (v *views) readState(e Entry) {
 		}
 		v.hasStates = true
 	}
-	claim := sighting.Claim{State: availability.ParseState(e.Status), Weight: sighting.FirstHand}
-	claim.Certain = claim.State == availability.Down && !e.Vacant
-	if claim.State == availability.Up && e.Kind == availability.Service && !e.Serves {
+	claim := firstHand(availability.ParseState(e.Status))
+	switch {
+	case claim.State == availability.Down:
+		claim.Certain = !e.Vacant
+	case claim.State == availability.Up && e.Kind == availability.Service && !e.Serves:
 		claim.Weight = sighting.Hearsay
+	case claim.State == availability.Unknown && e.Reason != OutOfTouch:
+		claim = sighting.Claim{}
 	}
 	for _, name := range e.Names {
 		if s := v.of(e.Kind, name); e.Status == Withdrawn {
@@ -158,7 +172,7 @@ const testsResume = 3 * time.Second
 
 // readTakeover takes the time since the last heartbeat of the host that this one replaces. It is over before the next look.
 func (v *views) readTakeover(e Entry) {
-	claim := sighting.Claim{State: availability.Down, Weight: sighting.FirstHand}
+	claim := firstHand(availability.Down)
 	if e.Isolated {
 		claim.Weight = sighting.Isolated
 	}
@@ -167,10 +181,21 @@ func (v *views) readTakeover(e Entry) {
 	}
 }
 
+// readRelease takes the time since the last good check, or since the loss of the link, if a duty ends for that. It is over before the next look, too.
+func (v *views) readRelease(e Entry) {
+	from := v.began(e)
+	if good, hasFailed := v.lastGood[e.Alias]; hasFailed && e.Cause.Is(cause.Unhealthy) {
+		from = good
+	}
+	if from.Before(e.Time) {
+		v.of(availability.Service, e.Alias).Views.Insert(firstHand(availability.Down), from, e.Time)
+	}
+}
+
 // readDuty takes what a daemon without states has recorded of its own duty. Other times stay unknown.
 func (v *views) readDuty(e Entry) {
 	note := func(state availability.State, from time.Time) {
-		v.of(availability.Service, e.Alias).Views.Note(sighting.Claim{State: state, Weight: sighting.FirstHand}, from, forever)
+		v.of(availability.Service, e.Alias).Views.Note(firstHand(state), from, forever)
 	}
 	var own sighting.Claim // it has a state only while the host has the duty
 	if s := v.subjects[availability.OfService(e.Alias)]; s != nil {
@@ -180,9 +205,9 @@ func (v *views) readDuty(e Entry) {
 	case e.Event == Active && !e.Undelivered && e.Reason != "reassert", e.Event == Delivered:
 		note(availability.Up, e.Time)
 	case e.Event == Waited:
-		v.of(availability.Service, e.Alias).Views.Insert(sighting.Claim{State: availability.Down, Weight: sighting.FirstHand}, v.back(e, e.Seconds), e.Time)
+		v.of(availability.Service, e.Alias).Views.Insert(firstHand(availability.Down), v.back(e, e.Seconds), e.Time)
 	case e.Event == Taking, e.Event == Inactive && e.Reason != "start":
-		note(availability.Unknown, e.Time)
+		v.of(availability.Service, e.Alias).Views.Note(sighting.Claim{}, e.Time, forever)
 	case own.State == availability.Unknown:
 	case e.Event == Unhealthy, e.Event == Unreachable, e.Event == Diverted:
 		note(availability.Down, v.began(e))

@@ -54,6 +54,7 @@ func TestViewsOfEachRelease(t *testing.T) {
 		"a standstill":               {[]string{"0 started", "0 state " + up, `7 unseen "duration": 4`}, "...????..."},
 		"it is given up":             {[]string{"0 started", "0 state " + down, `4 state "status": "withdrawn"`}, "DDDD??????"},
 		"a takeover between looks":   {[]string{"0 started", "0 state " + up, `5 active "cause": {"code": "silent"}, "unnoticed": 2`}, "...DD....."},
+		"a release between looks":    {[]string{"0 started", "0 state " + up, `5 unhealthy "unnoticed": 2`, `6 inactive "cause": {"code": "unhealthy"}`}, "...DDD...."},
 		"starts and stops are cut":   {[]string{"0 state " + down, `5 reloaded "cut": true`}, "?????DDDDD"},
 		"tests":                      {[]string{"0 started", "0 tried " + up, `6 tried "unnoticed": 3, "duration": 4, ` + down, `9 tried "status": "unknown", "unnoticed": 1`}, "..?DDDDD??"},
 		"tests end with a daemon":    {[]string{"0 started", "0 tried " + down, "3 alive", "5 started"}, "DDD???????"},
