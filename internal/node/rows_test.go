@@ -116,25 +116,6 @@ func TestRows(t *testing.T) {
 	}
 }
 
-// TestLateEndsAreMarked: otherwise the history says "at least" of a length that includes the time after the fault.
-func TestLateEndsAreMarked(t *testing.T) {
-	// Their owners end these only with the next test, or after a quiet time.
-	byOwner := []problem.Code{
-		"contested", "domains-fail", "fails-clients", "name-lost", "names-lost", "no-names", "no-names-below", "queries-fail", "service-name-lost", "suffix-lost",
-		"unit-down", "unit-keeps-dying", "upstream-loop", "upstream-lost-names", "upstream-no-tcp", "upstream-rejects", "upstream-tls",
-	}
-	for _, code := range byOwner {
-		if row, _ := problem.Lookup(code); !row.EndsLate {
-			t.Errorf("%s ends only with a test or a quiet time: set EndsLate", code)
-		}
-	}
-	for _, row := range problem.Table() {
-		if row.Clients != problem.Harmless && max(row.Lasts, row.Lingers) > 0 && !row.EndsLate {
-			t.Errorf("%s harms clients, and lasts or lingers: set EndsLate", row.Code)
-		}
-	}
-}
-
 func expectPlaceholders(t *testing.T, code problem.Code, texts string) {
 	if rest := placeholder.ReplaceAllString(texts, ""); strings.ContainsAny(rest, "{}") {
 		t.Errorf("%s has braces that are no placeholder, which has only lower-case letters", code)

@@ -12,8 +12,6 @@ import (
 const (
 	// UnitLookEvery is how often the active host asks systemd for its units.
 	UnitLookEvery = time.Second
-	// FirstLook is how long a host can seem to serve after a takeover, although its units have died at once.
-	FirstLook = 2 * UnitLookEvery
 	// shortLife is how soon after its start a unit dies in a crash loop.
 	shortLife = 30 * time.Second
 	// proofDue ends the wait for a look. A systemd that is slow to answer is no outage.

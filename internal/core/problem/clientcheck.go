@@ -40,7 +40,7 @@ var (
 	})
 	// FailsAtTimes leaves the state alone, as Intermittent does: it outlasts the fault.
 	FailsAtTimes = Define[Tests](Row{
-		Code: "fails-at-times", Kind: KindService, Severity: Warning, MayHarm: true, EndsLate: true, NotedAtOnce: true,
+		Code: "fails-at-times", Kind: KindService, Severity: Warning, MayHarm: true, NotedAtOnce: true,
 		Title: "the client-check of {alias} fails now and then, and so may clients", Reason: "{detail}",
 		Remedy: "Look for that error in the log of the service on {host}, or on the host before it if the service has just moved. Look also at each of its backends, at its load, and for packet loss on the way to the tested address. " +
 			"This warning ends at most 30 s after the last failure.",
@@ -48,7 +48,7 @@ var (
 	// FailedLately is the first sign of that. A single failure looks the same, so it raises no alert.
 	// It gets an entry of its own only for a failure that has changed no state.
 	FailedLately = Define[Tests](Row{
-		Code: "failed-lately", Kind: KindService, Severity: Info, Journaled: true, MayHarm: true, EndsLate: true, NotedAtOnce: true,
+		Code: "failed-lately", Kind: KindService, Severity: Info, Journaled: true, MayHarm: true, NotedAtOnce: true,
 		Title: "the client-check of {alias} " + HasFailedLately, Reason: "{detail}",
 		Remedy: "A later test has succeeded. If you do not know the reason, look for that error in the log of the service on {host}, or on the host before it. " +
 			"A share of its requests may fail.",

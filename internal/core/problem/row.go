@@ -64,11 +64,6 @@ type Row struct {
 	MayHarm bool `json:"-"`
 	// NoticedLate is for faults that harm clients for seconds before anything shows them. Their length is a lower bound.
 	NoticedLate bool `json:"-"`
-	// EndsLate is for faults whose end shows only seconds later: with the next test, after a quiet time, or by Lasts or Lingers.
-	// Their length is an upper bound, and with NoticedLate no bound at all.
-	EndsLate bool `json:"-"`
-	// BeginsEarly is for faults that count from a first sign, although clients can be served for some seconds after it.
-	BeginsEarly bool `json:"-"`
 	// FromLastGood is for faults that count from the last good check or poll. They began at some time between that and their notice.
 	FromLastGood bool `json:"-"`
 	// Flickers is for faults that pause while their cause lasts, such as a limit that each leaving

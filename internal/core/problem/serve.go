@@ -57,7 +57,7 @@ var (
 			"For a stranger, leave the last entry out: with that key, refusing other clients is intended.",
 	})
 	LockedOut = Define[Lockout](Row{
-		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, NoticedLate: true, EndsLate: true,
+		Code: "locked-out", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, Lasts: 15 * time.Second, NoticedLate: true,
 		Title: "since a change of {key}, DNS on {host} refuses clients in its own subnet", Reason: "{client} in {subnet} still asks",
 		Remedy: "Correct {key} in the file there, and reload. If that was intended, give these clients another DNS server, or restart the daemon to end this warning.",
 	})
@@ -77,14 +77,14 @@ var (
 		Title: "queries to the DNS server {upstreams} fail on {host}", Remedy: NoUpstream.Remedy + ifRefused,
 	})
 	NoNames = Define[Upstreams](Row{
-		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "no-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title: "names outside the cluster do not resolve on {host}", Reason: "no response in time from {upstreams}{hint}",
 		Remedy: "Look at that server and the network to it, or correct resolver in the file. With one more server there, clients notice less.",
 	})
 	NoNamesByErrors = NoNames.If("a query gets an error", Row{Reason: "{errors}", Remedy: NoNames.Remedy + ifRefused})
 	NoNamesYet      = NoNames.If("the server responds again, but with errors", Row{Reason: "{errors}", Remedy: lookAtUpstream})
 	NoNamesBelow    = Define[Suffix](Row{
-		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "no-names-below", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title: "{names} do not resolve on {host}", Reason: "none of their DNS servers works: {upstreams}",
 		Remedy: "Look at these servers and the network to them, or correct resolver in the file.",
 	})
@@ -93,13 +93,13 @@ var (
 		Remedy: "Check resolver in the file, and that those servers have that zone, or may resolve it for this host.",
 	})
 	QueriesFail = Define[FailedQueries](Row{
-		Code: "queries-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "queries-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title:  "some DNS queries fail on {host}, because {upstreams} answers only at times",
 		Reason: "{failed} of the last {forwarded} forwarded queries got an error, or no response for 2 s",
 		Remedy: "Look at the load of that server, and for packet loss or a rate limit on the way to it. With another server under resolver in the file, clients notice less.",
 	})
 	DomainsFail = Define[FailedQueries](Row{
-		Code: "domains-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "domains-fail", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title:  "DNS queries for many domains fail on {host}, although {upstreams} responds",
 		Reason: "{failed} of the last {forwarded} forwarded queries got an error, or no response in time",
 		Remedy: "Check that this server reaches its own upstreams: it may answer only from its cache. Or a client asks for many broken names.",
@@ -108,27 +108,27 @@ var (
 		Remedy: "Look for a firewall that drops some queries, such as those with EDNS: ask that server with dig, and with dig +noedns. " + DomainsFail.Remedy,
 	})
 	UpstreamNoTCP = Define[Upstream](Row{
-		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "upstream-no-tcp", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title:  "names with large answers do not resolve on {host}",
 		Reason: "{upstream} responds over UDP, but not over TCP",
 		Remedy: "Check that TCP to that address and port is allowed, on that server and on the way to it.",
 	})
 	UpstreamLostNames = Define[UpstreamOfSuffix](Row{
-		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "upstream-lost-names", Kind: KindUpstream, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title:  "names of the suffix {suffix} that {upstream} has resolved for {host} have lost their addresses",
 		Reason: "the latest forwarded queries have got none, nor have earlier ones when they were repeated",
 		Remedy: "Ask that server with dig for a name of that suffix that should exist. Look there for a missing zone, a wrong view, or a filter for private addresses. " +
 			"If the names are gone on purpose, this ends with the next address, or a minute after the last such response has expired.",
 	})
 	SuffixLost = Define[FormerSuffix](Row{
-		Code: "suffix-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true, EndsLate: true,
+		Code: "suffix-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, NoticedLate: true,
 		Title:  "queries for names below {suffix} fail on {host}",
 		Reason: "a reload has removed that suffix from resolver, and the other DNS servers deny these names",
 		Remedy: "Restore it under resolver in the file, and reload. If that was intended, correct the clients that send them. " +
 			"This warning ends a day after the change at the latest.",
 	})
 	NamesLost = Define[LostNames](Row{
-		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
+		Code: "names-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared,
 		Title: "queries come to {host} for names that {source} no longer has", Reason: "it has lost {lost} of {had} names, such as {name}",
 		Remedy: "Restore the names there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
 			"If that was intended, correct the clients and checks that send them. This warning ends a day after the change, or with a restart of the daemon.",
@@ -140,13 +140,13 @@ var (
 	})
 	// Operators delete single names all the time, and something may go on asking for them. So it is no warning.
 	NameLost = Define[LostNames](Row{
-		Code: "name-lost", Kind: KindConfiguration, Severity: Info, MayHarm: true, Spread: Shared, EndsLate: true,
+		Code: "name-lost", Kind: KindConfiguration, Severity: Info, MayHarm: true, Spread: Shared,
 		Title: "queries come to {host} for {name}, which {source} no longer has",
 		Remedy: "Restore the name there. The daemon reads a hosts file again by itself; its own file needs a reload. " +
 			"If that was intended, correct the clients and checks that send them. This ends a minute after their last query, and a day after the change at the latest.",
 	})
 	ServiceLost = Define[LostService](Row{
-		Code: "service-name-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
+		Code: "service-name-lost", Kind: KindConfiguration, Severity: Warning, Clients: SomeClients, Spread: Shared,
 		Title: "queries come to {host} for {service}, which no longer resolves", Reason: "the last host of that service has removed or renamed it",
 		Remedy: "Restore the alias {service} in the files of its hosts, and reload. To see what happened: mrkmctl why {service} --since 24h. " +
 			"If the change was intended, correct the clients and checks that send them. This warning then ends a minute after their last query, and a day after the change at the latest.",
@@ -165,28 +165,28 @@ var (
 			"If it is intended, give {alias} a health-check in the file there that tests {static}.",
 	})
 	UpstreamRejects = Define[Upstream](Row{
-		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
+		Code: "upstream-rejects", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it answers each query with {response}",
 		Remedy: "Allow recursion for {host} on that server, and check that it reaches its own upstreams and can validate DNSSEC: see its log. Or correct resolver in the file.",
 	})
 	UpstreamLoop = Define[Upstream](Row{
-		Code: "upstream-loop", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
+		Code: "upstream-loop", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "the DNS server {upstream} resolves no name for {host}", Reason: "it sends the queries back, which is a forwarding loop",
 		Remedy: "Correct where that server forwards to, or remove it from resolver in the file.",
 	})
 	UpstreamTLS = Define[UpstreamFailure](Row{
-		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true, EndsLate: true,
+		Code: "upstream-tls", Kind: KindUpstream, Severity: Warning, Spread: Shared, Alert: "MurakumoUpstreamDown", NoticedLate: true,
 		Title: "no TLS connection from {host} to the DNS server {upstream}", Reason: "{error}",
 		Remedy: "Repair the certificate of that server, or correct its port and name under resolver in the file. " +
 			"If its CA is new to {host}, install the CA there, then run: systemctl restart murakumo. To accept any certificate, write tls://ADDRESS#insecure.",
 	})
 	DNSOverload = Define[Detail](Row{
-		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute, EndsLate: true,
+		Code: "dns-overload", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: time.Minute,
 		Title: "the DNS server of {host} turns clients away", Reason: "{detail}",
 		Remedy: "Look for a client that floods it, and for a slow upstream. The log there names clients: journalctl -u murakumo",
 	})
 	RateLimited = Define[Excess](Row{
-		Code: "rate-limited", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, EndsLate: true,
+		Code: "rate-limited", Kind: KindNoDNS, Severity: Warning, Clients: SomeClients, Lasts: lastDrop,
 		Title: "the DNS server of {host} drops responses above rate-limit", Reason: "the network of {client} asks for the same more than {limit} times a second",
 		Remedy: "If these are your clients, raise rate-limit in the file there, and reload. " +
 			"If the address is forged, the limit does its job: close the port to strangers if you can.",
@@ -301,13 +301,13 @@ var (
 		Remedy: "Wait for two checks: if they pass, the backend is healthy again." + seeProxies,
 	})
 	BackendAwaited = Define[Backend](Row{
-		Code: "backend-awaited", Kind: KindListener, Severity: Warning, Clients: SomeClients, Spread: Shared, EndsLate: true,
+		Code: "backend-awaited", Kind: KindListener, Severity: Warning, Clients: SomeClients, Spread: Shared,
 		Title: "the listener {listener} on {host} waits for its backend {backend}", Reason: "a connection for a client has had no answer for over a second",
 		Remedy: "See whether its machine runs, whether it is too busy to accept connections, and whether packets get lost on the way. " +
 			"After connect-timeout, a client gets another backend if there is one." + seeProxies,
 	})
 	BackendFlaky = Define[Backend](Row{
-		Code: "backend-flaky", Kind: KindListener, Severity: Warning, Spread: Shared, MayHarm: true, EndsLate: true,
+		Code: "backend-flaky", Kind: KindListener, Severity: Warning, Spread: Shared, MayHarm: true,
 		Title: "the backend {backend} of the listener {listener} on {host} fails its check now and then", Reason: "{detail}",
 		Remedy: "It gets clients in between, and may fail some of them. Look for that error in its log, and at its load; to keep clients away, give it weight 0 on each host, and reload. " +
 			"This warning ends then, or when no check has failed for 15 intervals.",
@@ -350,29 +350,29 @@ var (
 		Remedy: "Look for a slow backend, or for clients that leave connections open. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})
 	BackendsFull = Define[Listener](Row{
-		Code: "backends-full", Kind: KindListener, Severity: Warning, Clients: SomeClients, NoticedLate: true, EndsLate: true,
+		Code: "backends-full", Kind: KindListener, Severity: Warning, Clients: SomeClients, NoticedLate: true,
 		Title: "the checks of the listener {listener} on {host} find all of its backends full", Reason: "{detail}",
 		Remedy: "Look there for clients that leave connections open, or raise the limit that the error names. If it is that of the check's user, other clients still get in. " +
 			"A backend that stays full for a minute gets no more clients." + seeProxies,
 	})
 	ClientsReset = Define[Listener](Row{
-		Code: "clients-reset", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, NoticedLate: true, EndsLate: true,
+		Code: "clients-reset", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, NoticedLate: true,
 		Title: "the listener {listener} on {host} resets some of its clients", Reason: "its backends accept connections only at times",
 		Remedy: "Look at the load of the backends, and for packet loss or a limit on the way to them." + seeProxies,
 	})
 	SessionsCut = Define[Listener](Row{
-		Code: "sessions-cut", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop, EndsLate: true,
+		Code: "sessions-cut", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: lastDrop,
 		Title: "the listener {listener} on {host} ends UDP sessions before their first reply", Reason: "{detail}",
 		Remedy: "Look for a slow backend, or for a flood. Or raise the limit: max-conns needs a reload, LimitNOFILE a restart." + seeProxies,
 	})
 	ListenerStarved = Define[Listener](Row{
-		Code: "listener-starved", Kind: KindListener, Severity: Critical, Clients: SomeClients, Lasts: 15 * time.Second, EndsLate: true,
+		Code: "listener-starved", Kind: KindListener, Severity: Critical, Clients: SomeClients, Lasts: 15 * time.Second,
 		Explains: []Code{NoBackend.Code, BackendOut.Code, BackendUnresolved.Code, NoTCP.Code, WorkingDir.Code, NoUpstream.Code, NoNames.Code, NoticesWait.Code},
 		Title:    "the listener {listener} on {host} is out of file descriptors or memory", Reason: "{detail}",
 		Remedy: "Raise LimitNOFILE in the unit of the daemon, or lower max-conns.",
 	})
 	NoProxyHeader = Define[Listener](Row{
-		Code: "no-proxy-header", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: 15 * time.Second, EndsLate: true,
+		Code: "no-proxy-header", Kind: KindListener, Severity: Warning, Clients: SomeClients, Lasts: 15 * time.Second,
 		Title: "the listener {listener} on {host} resets clients that send no PROXY header", Reason: "{detail}",
 		Remedy: "Let accept-proxy-from have only the load balancers in front, and let those send the header. Then reload.",
 	})

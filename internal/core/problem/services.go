@@ -155,13 +155,13 @@ var (
 		Remedy: "Start that host. If it is lost, make sure that it is off, or two hosts are active. Then run on {host}: {command}",
 	})
 	VIPConflict = Define[Conflict](Row{
-		Code: "contested", Kind: KindContested, Severity: Warning, Clients: SomeClients, EndsLate: true,
+		Code: "contested", Kind: KindContested, Severity: Warning, Clients: SomeClients,
 		Title: "clients of {alias} on {host} may reach another machine, which has {address}, too", Reason: "its MAC address is {mac}",
 		Remedy: "Stop what holds the address there, such as keepalived, or remove one that was added by hand. If that machine runs murakumo, check the routes between the hosts, and that the gossip port is open, UDP and TCP.",
 	})
 	// Misdirected is a problem of the former host. Its peer is the active one, so it counts for the service.
 	Misdirected = Define[Sender](Row{
-		Code: "misdirected", Kind: KindService, Severity: Warning, Clients: SomeClients, Lingers: 10 * time.Second, NoticedLate: true, EndsLate: true,
+		Code: "misdirected", Kind: KindService, Severity: Warning, Clients: SomeClients, Lingers: 10 * time.Second, NoticedLate: true,
 		Title:  "clients of {alias} still go to {host}, which no longer has {address}",
 		Reason: "the machine with the MAC address {mac} sends their packets there, and not to {peers}",
 		Remedy: "Clear the ARP or NDP entry for {address} on that machine, which may be a router, and let it accept gratuitous ARP. " +
@@ -169,7 +169,7 @@ var (
 	})
 	// FormerVIP harms clients while their packets arrive. After that, nothing shows whether they still try.
 	FormerVIP = Define[FormerAddress](Row{
-		Code: "former-vip", Kind: KindConfiguration, Severity: Warning, MayHarm: true, NoticedLate: true, EndsLate: true,
+		Code: "former-vip", Kind: KindConfiguration, Severity: Warning, MayHarm: true, NoticedLate: true,
 		Title:  "clients have used {address} since a reload took it from {alias}",
 		Reason: "{host} has dropped their packets, which came from the MAC address {mac}",
 		Remedy: "Put {address} back into vip on each host, and reload. If the change was intended, correct these clients. " +

@@ -32,7 +32,7 @@ var (
 		Remedy: "If no other host is active yet, they wait for it, as long as its own time limit allows. " + seeUnit,
 	})
 	UnitDown = Define[Unit](Row{
-		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true, EndsLate: true,
+		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true,
 		Explains: OfClientChecks,
 		Title:    "the unit {unit} of {alias} is not active on {host}", Reason: "{detail}", // its process may run during a start
 		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnitLog,
@@ -52,13 +52,13 @@ var (
 	})
 	// UnitKeepsDying follows UnitDown in a crash loop. It is left out while a client check succeeds.
 	UnitKeepsDying = Define[Unit](Row{
-		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true, EndsLate: true,
+		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
 		Title: "the unit {unit} of {alias} keeps dying on {host}", Reason: "it runs again, but not yet for longer than the last time",
 		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnitLog,
 	})
 	// UnitsUnproven carries an outage over a takeover. It is left out while a client check succeeds.
 	UnitsUnproven = Define[AliasDetail](Row{
-		Code: "units-unproven", Kind: KindService, Severity: Critical, Clients: AllClients, EndsLate: true,
+		Code: "units-unproven", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "nothing shows yet that {alias} works on {host}", Reason: "it has failed on the host before, and its units have just started",
 		Remedy: "Wait. This ends when they have run for a second, or when a client-check succeeds.",
 	})
@@ -78,7 +78,7 @@ var (
 	})
 	// UnitCheckFails harms no client while a client check succeeds.
 	UnitCheckFails = Define[AliasDetail](Row{
-		Code: "unit-check-fails", Kind: KindService, Severity: Critical, Clients: AllClients, EndsLate: true,
+		Code: "unit-check-fails", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Explains: OfClientChecks, OtherSeverity: "warning while a client-check succeeds",
 		Title: "the unit-check of {alias} has not passed on {host} since the units started", Reason: "{detail}",
 		Remedy: "The server may still recover, so nothing is restarted or moved until the check has passed once. " +

@@ -151,6 +151,7 @@ func TestHeaviestWitnessDecides(t *testing.T) {
 		"serves, degraded":                  "degraded",
 		"serves alone, doubts, down":        "unknown",
 		// A host that hears no server can be outvoted, but not by hearsay.
+		"hears, hears, down":                 "down",
 		"serves, hears, down":                "up",
 		"serves, hears, down, down":          "unknown",
 		"serves, hears passes, down, down":   "degraded",

@@ -13,7 +13,7 @@ import (
 
 var (
 	crowded = Define[problem.AliasDetail](problem.Row{
-		Code: "crowded", Severity: problem.Critical, Clients: problem.SomeClients, Flickers: true, EndsLate: true,
+		Code: "crowded", Severity: problem.Critical, Clients: problem.SomeClients, Flickers: true,
 		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas. Redis calls it maxclients.",
 	})
@@ -41,7 +41,7 @@ var (
 		Remedy: findHolder,
 	})
 	failsWriters = Define[problem.AliasDetail](problem.Row{
-		Code: "writers-fail", Severity: problem.Warning, Clients: problem.SomeClients, EndsLate: true,
+		Code: "writers-fail", Severity: problem.Warning, Clients: problem.SomeClients,
 		Title: "clients of {alias} on {host} no longer write, and get errors", Reason: "{detail}",
 		Remedy: "Look for a changed password, permission or table, or a setting that makes clients read-only. The application has the errors, and so may the log of the server.",
 	})

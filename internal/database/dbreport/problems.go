@@ -121,7 +121,7 @@ var (
 	})
 	// The clients of a server that is only slow, or refuses only the daemon, may be served.
 	silent = Define[problem.AliasDetail](problem.Row{
-		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second, FromLastGood: true, EndsLate: true,
+		Code: "primary-silent", Severity: problem.Warning, Clients: problem.SomeClients, After: 3 * time.Second, FromLastGood: true,
 		Title:  "the primary of {alias} on {host} does not answer the daemon",
 		Remedy: "Look at the load and the disks of {host}, and into the log of the server. " + silenceMoves, Besides: silenceMoves,
 	})
@@ -159,7 +159,7 @@ var (
 // Problems of the check that is configured beside a database.
 var (
 	PrimaryCheck = Define[problem.AliasDetail](problem.Row{
-		Code: "primary-check", Severity: problem.Critical, Clients: problem.AllClients, EndsLate: true,
+		Code: "primary-check", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the check beside the primary of {alias} fails on {host}", Reason: "{detail}",
 		Remedy:  "Repair what it tests on {host}.",
 		TryMove: true,

@@ -27,7 +27,7 @@ var (
 		Remedy: "On {host}, set ssl = on and reload PostgreSQL.",
 	})
 	failsClients = Define[problem.AliasDetail](problem.Row{
-		Code: "fails-clients", Severity: problem.Warning, Clients: problem.SomeClients, EndsLate: true,
+		Code: "fails-clients", Severity: problem.Warning, Clients: problem.SomeClients,
 		Explains: []problem.Code{PrimaryLacksRule.Code, hostLacks.Code},
 		Title:    "{host} has taken over {alias}, and fails clients that the last primary served when it was last examined", Reason: "{detail}",
 		Remedy: "Correct that on {host}, and reload the server. To test that at once, run mrkmctl doctor. Or go back to a host that serves them: mrkmctl move {alias} HOST",

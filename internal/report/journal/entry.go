@@ -186,17 +186,7 @@ type Entry struct {
 	Serves bool `json:"serves,omitempty"`
 	// Static reports that these services are static names, which the host only checks.
 	Static bool `json:"static,omitempty"`
-	// Idle are the hosts of these names that serve nobody; see [availability.Standing].
-	Idle []netip.Addr `json:"idle,omitempty"`
-	// ByResolver reports that a fault of the resolver of this host harms these services, beside Cause.
-	ByResolver bool `json:"by_resolver,omitempty"`
-	// TestedBy has the services whose client checks test only these listeners. A listener that is up has none.
-	TestedBy []string `json:"tested_by,omitempty"`
-	// Late reports that clients may have had this State for an unknown time before it was noticed.
-	Late bool `json:"late,omitempty"`
-	// Early reports that clients may have been served in the first seconds of this State.
-	Early bool `json:"early,omitempty"`
-	// Manner is that of this Trouble, or of the cause of this State; see [problem.Problem]. For a client check, it stands for the error.
+	// Manner is that of this Trouble; see [problem.Problem].
 	Manner string `json:"manner,omitempty"`
 	// Unnoticed is for how many seconds it had lasted at most: since the last good check, the last heartbeat of Peer or the node of Cause, or the loss
 	// of the network link of clients.
@@ -241,7 +231,7 @@ func parse(text []byte) (e Entry, known bool, err error) {
 // maxText is the longest text of an entry in bytes. Hooks and checks can report pages.
 const maxText = 500
 
-// maxKeys is how many changed keys, or testing services, an entry has at most.
+// maxKeys is how many changed keys an entry has at most.
 const maxKeys = 100
 
 // maxFaults is how many faults an entry has at most.
@@ -250,7 +240,6 @@ const maxFaults = 8
 // clip shortens the texts that come from elsewhere.
 func (e *Entry) clip() {
 	e.Keys = e.Keys[:min(len(e.Keys), maxKeys)]
-	e.TestedBy = e.TestedBy[:min(len(e.TestedBy), maxKeys)]
 	for _, s := range []*string{&e.Why, &e.Cause.Detail, &e.Error, &e.User, &e.Note, &e.Remedy} {
 		*s = clipText(*s)
 	}

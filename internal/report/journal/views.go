@@ -98,9 +98,14 @@ func duration(seconds float64) time.Duration { return time.Duration(seconds * fl
 
 // noteCompany changes only the latest time in which the daemon has watched.
 func (v *views) noteCompany(c sighting.Company, from time.Time) {
-	if n := len(v.watch); n > 0 && v.watch[n-1].To.Equal(forever) {
-		v.watch.Note(c, slices.MaxFunc([]time.Time{from, v.watch[n-1].From}, time.Time.Compare), forever)
+	i := len(v.watch) - 1
+	if i < 0 || !v.watch[i].To.Equal(forever) {
+		return
 	}
+	for i > 0 && v.watch[i].From.After(from) && v.watch[i-1].To.Equal(v.watch[i].From) {
+		i--
+	}
+	v.watch.Note(c, slices.MaxFunc([]time.Time{from, v.watch[i].From}, time.Time.Compare), forever)
 }
 
 func (v *views) of(kind availability.Kind, name string) *sighting.Sights {
@@ -156,8 +161,11 @@ func (v *views) readTests(e Entry) {
 	for _, name := range names {
 		tests, from := &v.of(availability.Service, name).Tests, v.began(e)
 		tests.Cut(v.back(e, max(e.Seconds, e.Unnoticed)))
-		if n := len(*tests); n > 0 && claim.State == availability.Down {
-			if before := (*tests)[n-1]; before.Saw.State == availability.Down && from.Sub(before.To) < testsResume {
+		if n := len(*tests); n > 0 && claim.State != availability.Unknown && from.Sub((*tests)[n-1].To) < testsResume {
+			switch before := (*tests)[n-1]; {
+			case before.Saw.State != claim.State:
+				tests.Note(sighting.Claim{}, before.To, from)
+			case claim.State == availability.Down:
 				from = before.To
 			}
 		}
@@ -188,7 +196,7 @@ func (v *views) readRelease(e Entry) {
 		from = good
 	}
 	if from.Before(e.Time) {
-		v.of(availability.Service, e.Alias).Views.Insert(firstHand(availability.Down), from, e.Time)
+		v.of(availability.Service, e.Alias).Views.Insert(sighting.Claim{State: availability.Down, Weight: sighting.FirstHand, Certain: true}, from, e.Time)
 	}
 }
 

@@ -57,6 +57,7 @@ func TestViewsOfEachRelease(t *testing.T) {
 		"a release between looks":    {[]string{"0 started", "0 state " + up, `5 unhealthy "unnoticed": 2`, `6 inactive "cause": {"code": "unhealthy"}`}, "...DDD...."},
 		"starts and stops are cut":   {[]string{"0 state " + down, `5 reloaded "cut": true`}, "?????DDDDD"},
 		"tests":                      {[]string{"0 started", "0 tried " + up, `6 tried "unnoticed": 3, "duration": 4, ` + down, `9 tried "status": "unknown", "unnoticed": 1`}, "..?DDDDD??"},
+		"between two results":        {[]string{"0 started", "0 state " + up, "0 tried " + up, `6 tried "unnoticed": 2, "duration": 3, ` + down}, "...?DDDDDD"},
 		"tests end with a daemon":    {[]string{"0 started", "0 tried " + down, "3 alive", "5 started"}, "DDD???????"},
 		"tests pause in an outage":   {[]string{"0 started", "0 tried " + down, `4 tried "status": "unknown", "unnoticed": 1`, `7 tried "unnoticed": 2, ` + down}, "DDDDDDDDDD"},
 		"tests of 0.11":              {[]string{"0 started", "0 state " + up, `4 tested "unnoticed": 2, ` + down, `7 tested "unnoticed": 1`}, "..DDDD...."},

@@ -168,7 +168,6 @@ func (v *census) overall(row problem.Typed[problem.Backends], since time.Time) p
 		Listener: v.cfg.Name, Address: v.cfg.Listen.Addr(), To: to, Detail: joinReasons(reasons), Repair: repair, Since: since,
 	}).AfterConnect(first.failure)
 	p.NoticedLate = len(v.absent) == 0 || first.isInferred // the hosts of a service have failed some checks before they left
-	p.BeginsEarly = first.isInferred
 	if row.Code == problem.NoBackend.Code {
 		if p.Manner = v.manner(); v.servesAtTimes {
 			p.Clients = problem.SomeClients

@@ -142,7 +142,7 @@ func TestHeadlineAfterRelapse(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		blockAt(c, active, sim.Refused)
 		time.Sleep(15 * time.Second)
-		wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for about 1")
+		wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for at least 1")
 		c.World.SetWays(nil)
 		return active
 	})
