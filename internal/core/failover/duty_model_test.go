@@ -475,7 +475,7 @@ func TestDutyHandsOverInOrder(t *testing.T) {
 	})
 }
 
-// TestDutyThawsInOrder: the active node leaves during a freeze, and some standbys fail. When the freeze ends, one node takes over.
+// TestDutyThawsInOrder: the active node leaves during a freeze, and some standbys fail. When the freeze ends, the best node takes over.
 func TestDutyThawsInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(3, 5).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second})
@@ -493,8 +493,9 @@ func TestDutyThawsInOrder(t *testing.T) {
 			f.run(time.Duration(rapid.IntRange(0, 3).Draw(t, "delay")) * tick)
 		}
 		f.run(longestThaw + f.rule.TakeoverAfter/5 + time.Second/2) // and the wait for replies, and the hook
-		if wrong := f.settled(); wrong != "" || f.moves != 1 {
-			t.Fatalf("%d takeovers, %s\n%s", f.moves, wrong, strings.Join(f.log, "\n"))
+		best := f.nodes[slices.IndexFunc(f.nodes, func(n *modelNode) bool { return n.Healthy })]
+		if wrong := f.settled(); wrong != "" || f.moves != 1 || !best.vip {
+			t.Fatalf("%d takeovers, want one by %d; %s\n%s", f.moves, best.id+1, wrong, strings.Join(f.log, "\n"))
 		}
 	})
 }
