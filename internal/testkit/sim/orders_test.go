@@ -131,11 +131,11 @@ func TestOrdersInPartition(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		order(t, c.Hosts[0], control.Order{Action: "undrain"})
 
-		// The host still believes that the others can take over.
+		// The host still believes that the others can take over, but none replies.
 		heal = c.Net.Cut(sim.Partition([]netip.Addr{c.Hosts[1].Addr}, []netip.Addr{c.Hosts[0].Addr, c.Hosts[2].Addr}))
 		time.Sleep(time.Second)
 		start = time.Now()
-		if got := order(t, c.Hosts[1], control.Order{Action: "drain"}); !strings.HasPrefix(got, "NOT MOVED yet, and NO HOST IS KNOWN") || time.Since(start) > 10*time.Second {
+		if got := order(t, c.Hosts[1], control.Order{Action: "drain"}); !strings.HasPrefix(got, "STAYS HERE") || time.Since(start) > 10*time.Second {
 			t.Errorf("drain: %s, after %v", got, time.Since(start))
 		}
 		heal()
