@@ -37,7 +37,7 @@ func TestUndrainPromisesNoData(t *testing.T) {
 	})
 }
 
-// A host is moved free, and then shut down with the journal that has the command.
+// A host is moved free, and then shut down with the journal that has the command. That stop is no outage.
 func TestShutdownAfterMove(t *testing.T) {
 	for _, setup := range []nightSetup{plainSetup, unitsSetup, databaseSetup} {
 		t.Run(setup.name, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestShutdownAfterMove(t *testing.T) {
 				n.watch(5 * time.Second)
 				n.inject(daemonStop, active)
 				n.watch(5 * time.Second)
-				n.wantHistory("moved it")
+				n.wantHistory("!is down", "!Cause: the daemon on server-01 was stopped")
 			})
 		})
 	}

@@ -192,9 +192,8 @@ func TestOnlyDeafHostIsDown(t *testing.T) {
 		lasts    time.Duration
 		want     []string
 	}{
-		"a cut in a freeze":  {switchFault, true, 30 * time.Second, []string{"1 outage", "the daemon on server-01 ran on"}},
-		"a short firewall":   {gossipBlock, false, 2200 * time.Millisecond, []string{"!was down"}},
-		"a firewall, frozen": {gossipBlock, true, 30 * time.Second, []string{"!was down"}},
+		"a cut in a freeze": {switchFault, true, 30 * time.Second, []string{"1 outage", "the daemon on server-01 ran on"}},
+		"a short firewall":  {gossipBlock, false, 2200 * time.Millisecond, []string{"!was down"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

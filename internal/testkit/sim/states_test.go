@@ -302,7 +302,7 @@ func TestRemovedFromLastHost(t *testing.T) {
 				publish(false)
 				time.Sleep(time.Minute)
 				for _, name := range []string{"api", ""} {
-					wantWords(t, historyOn(t, c.Hosts[1], name, removed.Add(-time.Second)).Short(), "an operator removed the service from server-0")
+					wantWords(t, historyOn(t, c.Hosts[1], name, removed.Add(-time.Second)).Short(), "no host publishes api any more")
 				}
 				back := time.Now()
 				publish(true)

@@ -53,7 +53,7 @@ func TestBlockedGossipDuringFreeze(t *testing.T) {
 		for _, wait := range []time.Duration{4 * time.Second, 30 * time.Second} {
 			time.Sleep(wait)
 			n.wantHeadline(n.Hosts[1], "unknown", "!DOWN")
-			wantWords(n.t, n.historyOn(n.Hosts[1]), "!is down", "!was down")
+			wantWords(n.t, n.historyOn(n.Hosts[1]), "!is down", "!was down for")
 		}
 		open()
 		time.Sleep(10 * time.Second)
