@@ -128,8 +128,8 @@ func TestCopy(t *testing.T) {
 func TestLongOutageIsOneRecord(t *testing.T) {
 	web := availability.OfService("web")
 	var views Track[Claim]
-	views.Note(Claim{availability.Up, FirstHand}, firstDay, inMinute(1000))
-	views.Insert(Claim{availability.Down, FirstHand}, inMinute(10), inMinute(310))
+	views.Note(Claim{State: availability.Up, Weight: FirstHand}, firstDay, inMinute(1000))
+	views.Insert(Claim{State: availability.Down, Weight: FirstHand}, inMinute(10), inMinute(310))
 	var a Archive
 	for minute := 20; minute < 400; minute += 10 {
 		now, window := inMinute(minute), a.Window([]netip.Addr{keeper})

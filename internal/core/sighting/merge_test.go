@@ -152,8 +152,8 @@ func TestHeaviestWitnessDecides(t *testing.T) {
 		"serves alone, doubts, down":        "unknown",
 		// A host that hears no server can be outvoted, but not by hearsay.
 		"hears, hears, down":                 "down",
-		"serves, hears, down":                "up",
-		"serves, hears, down, down":          "unknown",
+		"serves, hears, down":                "unknown",
+		"serves, hears passes, down":         "up",
 		"serves, hears passes, down, down":   "degraded",
 		"broken, hears passes, hears passes": "degraded",
 		// One tester is only one client.

@@ -51,8 +51,8 @@ func (x *search) dated(s availability.Standing) availability.Standing {
 	switch b := sighting.BeginningOf(x.seen.Lane(s.Subject, time.Time{}), s.State); {
 	case s.State.IsHarm() && !b.Since.IsZero():
 		s.Since, s.OrEarlier, s.Unnoticed = b.Since, b.OrEarlier, b.Unbroken.Sub(b.Since)
-	case len(lasting) > 0:
-		s.Since, s.OrEarlier, s.Unnoticed = lasting[0].From, false, 0
+	case len(lasting) > 0: // a lane that ends otherwise casts doubt on it
+		s.Since, s.OrEarlier, s.Unnoticed = lasting[0].From, s.State.IsHarm() && len(x.seen.Logs) > 0, 0
 	case s.State.IsHarm(): // no host has compared it with the time before
 		s.OrEarlier = s.OrEarlier || x.Now.Sub(s.Since) < datedWithin || len(x.lasting[s.Subject]) > 0
 	}
