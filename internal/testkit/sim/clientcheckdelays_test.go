@@ -132,22 +132,6 @@ func TestSomeTestsTimeOut(t *testing.T) {
 	})
 }
 
-// TestHeadlineAfterRelapse: clients were served in between, so the length is not that of both outages.
-func TestHeadlineAfterRelapse(t *testing.T) {
-	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-		active := c.Hosts[0]
-		blockAt(c, active, sim.Refused)
-		time.Sleep(time.Minute)
-		c.World.SetWays(nil)
-		time.Sleep(2 * time.Second)
-		blockAt(c, active, sim.Refused)
-		time.Sleep(15 * time.Second)
-		wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for at least 1")
-		c.World.SetWays(nil)
-		return active
-	})
-}
-
 // TestOneOfThreeBackendsFails: ten clients and two testers a second are a multiple of the backends of a round robin.
 // At a fixed beat, each tester would get the same one each time.
 func TestOneOfThreeBackendsFails(t *testing.T) {

@@ -386,7 +386,7 @@ func TestDutyHookHangs(t *testing.T) {
 			t.Errorf("%d log lines about the hook", n)
 		}
 		answer, err := c.Hosts[0].Core().Why(t.Context(), sim.Service)
-		if want := "on-activate failed on server-02"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
+		if want := "server-03 took over because taking over failed on server-02"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 			t.Errorf("%v, want %q:\n%s", err, want, answer.Text(time.Now()))
 		}
 		return c.Hosts[2]

@@ -161,7 +161,7 @@ func TestFirstHostAfterPowerFailure(t *testing.T) {
 	})
 }
 
-// TestOutageOlderThanDaemons: all hosts boot, and the service does not start. No daemon has seen the outage begin.
+// TestOutageOlderThanDaemons: all hosts boot, and the service does not start. The journals have the beginning of the outage.
 func TestOutageOlderThanDaemons(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, services := fleet(t, 3, 1)
@@ -182,7 +182,7 @@ func TestOutageOlderThanDaemons(t *testing.T) {
 		for _, h := range c.Hosts {
 			h.Kill()
 		}
-		wantWords(t, headlineAfter((*sim.Host).Start), "DOWN for at least ")
+		wantWords(t, headlineAfter((*sim.Host).Start), "DOWN for about 2 min")
 	})
 }
 

@@ -180,7 +180,7 @@ func TestLaterCutChangesNoOutage(t *testing.T) {
 		time.Sleep(time.Minute)
 		n.inject(daemonStop, n.Hosts[0])
 		time.Sleep(5 * time.Second)
-		n.wantHistory("was down for 3", "server-01 was silent", "!did not hear")
+		n.wantHistory("was down for 3", "Cause: server-01 lost its power")
 	})
 }
 

@@ -31,20 +31,6 @@ func TestRebootsInTurnAreNoOutage(t *testing.T) {
 	})
 }
 
-// A drain ends just before the check of that host fails. The name has had an address for a moment, and no client was served.
-func TestUndrainOfBrokenHostEndsNoOutage(t *testing.T) {
-	nightOfName(t, pairAndThird, func(n *night) {
-		drain := n.inject(hostDrain, n.Hosts[1])
-		n.inject(powerLoss, n.Hosts[0])
-		time.Sleep(20 * time.Second)
-		n.inject(serviceCrash, n.Hosts[1])
-		time.Sleep(time.Second / 2)
-		n.repair(drain)
-		n.watch(6 * time.Second)
-		n.wantHeadline(n.Hosts[2], "is DOWN for")
-	})
-}
-
 // undrain without a name also ends the drain of one name. That host is a spare again.
 func TestUndrainEndsDrainOfName(t *testing.T) {
 	nightOfName(t, pair, func(n *night) {

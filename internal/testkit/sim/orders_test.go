@@ -540,7 +540,7 @@ func TestOrdersNameTheirHost(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		h, err := c.Hosts[0].Core().History(t.Context(), sim.Service, start)
 		for _, want := range []string{
-			"Cause: an operator on server-03 moved it from server-01 to server-02",
+			"an operator on server-03 moved it from server-01 to server-02",
 			"server-01  an operator on server-03 moved it from this host to server-02",
 			"server-02  an operator on server-03 froze mysql-server: audit",
 			"server-01  an operator on server-02 allowed automatic changes again",

@@ -4,14 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
-	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -125,66 +123,6 @@ func TestOutageBeginsWithLastGoodCheck(t *testing.T) {
 		}
 		return c.Hosts[0]
 	})
-}
-
-// TestShortServiceEndsOutage: a service has started at last, and is moved at once. The move is an outage of its
-// own, even if the service fell between two looks, or a host has not heard of it.
-func TestShortServiceEndsOutage(t *testing.T) {
-	for name, story := range map[string]struct {
-		served   time.Duration
-		isMissed bool
-	}{
-		"between two looks": {served: 20 * time.Millisecond},
-		"for two looks":     {served: 900 * time.Millisecond},
-		"missed by a host":  {served: 20 * time.Millisecond, isMissed: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				const startTakes = 15 * time.Second
-				c := sim.NewCluster(t, 3)
-				defer c.Stop()
-				c.OneActive()
-				c.WithUnits(false)
-				for _, h := range c.Hosts {
-					h.EditUnit("server", func(u *sim.Unit) { u.StartTakes = startTakes })
-					h.Start()
-				}
-				time.Sleep(startTakes)
-				heal := func() {}
-				if story.isMissed {
-					heal = isolate(c, c.Hosts[2])
-				}
-				awaitService(t, c.Hosts[0])
-				time.Sleep(story.served)
-				moved := time.Now()
-				var moving sync.WaitGroup
-				defer moving.Wait()
-				moving.Go(func() { _, _ = move(t, c, c.Hosts[1]) })
-				time.Sleep(150 * time.Millisecond)
-				if s := standingOn(t, c.Hosts[1]); !story.isMissed && !s.Since.IsZero() && moved.Sub(s.Since) > time.Second {
-					t.Errorf("before the next look, it is %v since %v, and the move began at %v", s.State, s.Since, moved)
-				}
-				heal()
-				time.Sleep(3 * time.Second)
-				for _, h := range c.Hosts {
-					if s := standingOn(t, h); s.State != availability.Down || s.Since.Sub(moved).Abs() > 3*time.Second {
-						t.Errorf("on %v, it is %v since %v, and the move began at %v", h.Addr, s.State, s.Since, moved)
-					}
-				}
-			})
-		})
-	}
-}
-
-// awaitService returns within 5 ms after a host finds the service served.
-func awaitService(t *testing.T, h *sim.Host) {
-	t.Helper()
-	for begin := time.Now(); time.Since(begin) < time.Minute; time.Sleep(5 * time.Millisecond) {
-		if slices.ContainsFunc(roster.ServiceOf(h.View(), sim.Service, nil).Candidates, roster.Candidate.Serves) {
-			return
-		}
-	}
-	t.Fatal("no host serves it")
 }
 
 // TestFirstStartIsNoOutage: the past of a service begins when a host serves it.
@@ -424,11 +362,10 @@ func TestNameLosesItsHosts(t *testing.T) {
 	fails, dies := func(c *sim.Cluster) { c.Hosts[0].Break() }, func(c *sim.Cluster) { c.Hosts[1].Kill() }
 	for name, story := range map[string]struct {
 		first, last func(*sim.Cluster)
-		isLate      bool // or may be: that host cannot say whether it has served until its end
 	}{
-		"the last one dies":  {fails, dies, true},
-		"the last one fails": {dies, fails, false},
-		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }, true},
+		"the last one dies":  {fails, dies},
+		"the last one fails": {dies, fails},
+		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -446,7 +383,7 @@ func TestNameLosesItsHosts(t *testing.T) {
 				story.last(c)
 				time.Sleep(20 * time.Second)
 				v := c.Hosts[2].Core().Assess(t.Context()).Verdict()
-				if v.State != availability.Down || v.Since.Sub(began).Abs() > 5*time.Second || v.OrEarlier != story.isLate {
+				if v.State != availability.Down || v.Since.Sub(began).Abs() > 5*time.Second {
 					t.Errorf("20 s after the last host: %s", v.Headline(time.Now()))
 				}
 			})

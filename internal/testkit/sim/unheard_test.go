@@ -134,7 +134,7 @@ func TestSlowTakeoverCountsFromDeath(t *testing.T) {
 	})
 }
 
-// TestLengthFromLastHeartbeat: a host can serve for seconds after its last heartbeat, so the headline hedges while that matters.
+// TestLengthFromLastHeartbeat: the headline counts from the last heartbeat of a host that has died.
 func TestLengthFromLastHeartbeat(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		headlineAfter := func(d time.Duration) string {
@@ -145,7 +145,7 @@ func TestLengthFromLastHeartbeat(t *testing.T) {
 		c.Hosts[2].Break()
 		time.Sleep(time.Minute)
 		c.Hosts[0].Kill()
-		wantWords(t, headlineAfter(20*time.Second), "is DOWN for up to 20 s")
+		wantWords(t, headlineAfter(20*time.Second), "is DOWN for 20 s")
 		wantWords(t, headlineAfter(5*time.Minute), "is DOWN for 5 min")
 		c.Hosts[2].Mend()
 		return c.Hosts[2]

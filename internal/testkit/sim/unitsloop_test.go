@@ -226,7 +226,7 @@ func TestUnitDiesAtOnceAfterFailover(t *testing.T) {
 		c.Hosts[0].Kill()
 		c.Within(time.Minute, "the units have started", func() string { return runsOn(c, next) })
 		crashLoop(t, next, 200*time.Millisecond, 5)
-		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for at least")
+		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for")
 		wantWords(t, historySince(t, next, began), "1 outage", "mysql-server is down", "!mysql-server was down")
 		return next
 	})
