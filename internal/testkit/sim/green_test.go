@@ -176,7 +176,7 @@ func TestOutageOlderThanDaemons(t *testing.T) {
 			time.Sleep(time.Minute)
 			return c.Hosts[0].Core().Assess(t.Context()).Verdict().Headline(time.Now())
 		}
-		if headline := headlineAfter((*sim.Host).Break); !strings.Contains(headline, "DOWN for ") || strings.Contains(headline, "at least") {
+		if headline := headlineAfter((*sim.Host).Break); !strings.Contains(headline, "DOWN for ") || !strings.Contains(headline, " 60 s") {
 			t.Errorf("the daemons have seen it begin, and say %q", headline)
 		}
 		for _, h := range c.Hosts {

@@ -227,7 +227,7 @@ func TestUnitDiesAtOnceAfterFailover(t *testing.T) {
 		c.Within(time.Minute, "the units have started", func() string { return runsOn(c, next) })
 		crashLoop(t, next, 200*time.Millisecond, 5)
 		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for")
-		wantWords(t, historySince(t, next, began), "1 outage", "mysql-server is down", "!mysql-server was down")
+		wantWords(t, historySince(t, next, began), "1 outage", "signal 9", "!mysql-server was down")
 		return next
 	})
 }
