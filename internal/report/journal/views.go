@@ -17,9 +17,10 @@ var forever = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 // views reads from the entries of a host when it has watched, and what it saw of each subject.
 // A sighting lasts until an entry changes it, or until the last sign of life of its daemon.
 type views struct {
-	host     netip.Addr
-	watch    sighting.Track[sighting.Company]
-	subjects map[availability.Subject]*sighting.Sights
+	host      netip.Addr
+	watch     sighting.Track[sighting.Company]
+	subjects  map[availability.Subject]*sighting.Sights
+	hadStates bool // any daemon has recorded states
 
 	// Of the latest daemon:
 	started, lastSign time.Time
@@ -131,7 +132,7 @@ func (v *views) readState(e Entry) {
 		for _, s := range v.subjects {
 			s.Views.Cut(e.Time)
 		}
-		v.hasStates = true
+		v.hasStates, v.hadStates = true, true
 	}
 	claim := firstHand(availability.ParseState(e.Status))
 	switch {
@@ -212,7 +213,7 @@ func (v *views) readDuty(e Entry) {
 	switch {
 	case e.Event == Active && !e.Undelivered && e.Reason != "reassert", e.Event == Delivered:
 		note(availability.Up, e.Time)
-	case e.Event == Waited:
+	case e.Event == Waited && !v.hadStates: // a later release waits for the other hosts before its first look
 		v.of(availability.Service, e.Alias).Views.Insert(firstHand(availability.Down), v.back(e, e.Seconds), e.Time)
 	case e.Event == Taking, e.Event == Inactive && e.Reason != "start":
 		v.of(availability.Service, e.Alias).Views.Note(sighting.Claim{}, e.Time, forever)

@@ -114,7 +114,7 @@ func TestOutageBeginsWithLastGoodCheck(t *testing.T) {
 		broken := time.Now()
 		c.Hosts[0].Break()
 		time.Sleep(time.Minute)
-		since, periods := standingOn(t, c.Hosts[2]).Since, historyOn(t, c.Hosts[2], sim.Service, broken).Periods
+		since, periods := standingOn(t, c.Hosts[2]).Since, historyOn(t, c.Hosts[2], sim.Service, broken.Add(-time.Minute)).Periods
 		if len(periods) != 1 || since.Sub(periods[0].From).Abs() > 100*time.Millisecond {
 			t.Errorf("it is down since %v, and the history has %+v", since, periods)
 		}
