@@ -191,8 +191,8 @@ func (a *Archive) refine(f *File, e Evidence) (isChanged bool) {
 		if !o.From.Before(f.To) || len(f.between(o.From.Add(-moment/2), o.To.Add(moment/2))) > 0 {
 			continue
 		}
-		isNewHarm := o.From.After(othersKnow) && !o.To.After(f.To) && o.Time(availability.Unknown) < o.To.Sub(o.From)
-		if isNewHarm || len(old.between(o.From, o.To)) > 0 {
+		isNew := o.From.After(othersKnow) && !o.To.After(f.To)
+		if isNew || len(old.between(o.From, o.To)) > 0 {
 			o.Witnesses = e.witnessesOf(o)
 			o, _ = o.between(o.From, f.To).checked(0)
 			a.store(o)
