@@ -137,7 +137,8 @@ func (e Evidence) witnessesOf(o Outage) (hosts []netip.Addr) {
 	return hosts
 }
 
-// beginning returns where the time begins that is still to be judged. That is before its end if harm was dated back.
+// beginning returns where the time begins that is still to be judged. That is before its end if harm was dated back,
+// or if the witnesses are complete again and disagree.
 func (f *File) beginning(e Evidence, end time.Time) time.Time {
 	from := latest(end.Add(-margin), f.Cut)
 	if stored := f.between(from, end); len(stored) > 0 {
@@ -145,7 +146,8 @@ func (f *File) beginning(e Evidence, end time.Time) time.Time {
 	}
 	if e.Now = end; from.Before(end) {
 		for _, s := range slices.Backward(e.Lane(f.Subject, from)) {
-			if !s.Saw.IsHarm() {
+			isDisputed := s.Saw == availability.Unknown && len(e.Absent) == 0 && !f.From.IsZero() && s.From.After(latest(from, f.From))
+			if !s.Saw.IsHarm() && !isDisputed {
 				break
 			}
 			end = s.From
