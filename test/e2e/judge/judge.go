@@ -1,7 +1,8 @@
 // Package judge compares what daemons report with what their clients got. It is for the tests with
 // random faults, and reads no clock.
 //
-//   - Each outage of over 2 s is in the history, right to two check intervals at each end.
+//   - Each outage of over 2 s is in the history, right to two check intervals at each end. It lasted at least for the
+//     time down, and at most for that and the unknown time around it.
 //   - The history has no outage while clients were served.
 //   - No status is green during an outage, apart from the time to notice it.
 //
@@ -195,7 +196,7 @@ func (c Case) perhapsUnserved(requests []Request) spans {
 
 // judgeHistory judges how the history tells an outage.
 func (c Case) judgeHistory(outage Span, r *Ruling) {
-	told := spans(slices.Concat(c.Down, c.Behind)).widened(c.tolerance()).within(outage)
+	told := c.upperBounds().widened(c.tolerance()).within(outage)
 	untold := spans{outage}.without(told...)
 	if len(untold) == 0 {
 		r.Right++
@@ -211,6 +212,18 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 	}
 	r.add(mistake, "%s served no client from %v; the history has down %v, degraded %v, unknown %v",
 		c.Subject, outage, c.Down, c.Degraded, c.Unknown)
+}
+
+// upperBounds returns the times down, and the unknown times that touch one. Any other unknown time needs an excuse.
+func (c Case) upperBounds() spans {
+	down := spans(slices.Concat(c.Down, c.Behind))
+	bounds := slices.Clone(down)
+	for _, unknown := range c.Unknown {
+		if len(down.within(unknown.widened(moment))) > 0 {
+			bounds = append(bounds, unknown)
+		}
+	}
+	return bounds
 }
 
 // excuseUntold returns an excuse if blind spots cover what the history lacks of an outage.
