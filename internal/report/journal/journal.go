@@ -69,6 +69,8 @@ type Journal struct {
 	earlier boots
 	booted  time.Time
 	pulse   pulse
+	// hasStopped reports that the last entry is [Stopped]. It stays the last one: any other end of a run is that of a crash.
+	hasStopped bool
 
 	followers map[*func(Entry)]struct{}
 }
@@ -108,6 +110,10 @@ func (j *Journal) Add(e Entry) {
 
 // add adds an entry that has its time. Callers hold mu.
 func (j *Journal) add(e Entry) {
+	if j.hasStopped && e.Event != Started {
+		return
+	}
+	j.hasStopped = e.Event == Stopped
 	e.normalize()
 	j.stamp(&e)
 	text, err := json.Marshal(stored{format, e})

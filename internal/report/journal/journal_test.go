@@ -332,3 +332,14 @@ func TestRecentHasOneLaterError(t *testing.T) {
 		t.Errorf("the journal has %+v", got)
 	}
 }
+
+// A peer can say goodbye while this daemon ends. The next run still finds a clean stop.
+func TestStopIsLastEntry(t *testing.T) {
+	j := New(Options{})
+	for _, event := range []Event{Started, Stopped, Left} {
+		j.Add(Entry{Event: event})
+	}
+	if all := j.Entries(""); all[len(all)-1].Event != Stopped {
+		t.Errorf("the journal has %v", all)
+	}
+}
