@@ -198,6 +198,13 @@ type Entry struct {
 	Gap bool `json:"gap,omitempty"`
 	// Signs reports, of a start, that the time of the file shows until when this daemon was alive.
 	Signs bool `json:"signs,omitempty"`
+
+	// Only 0.11 writes and reads these, of a State. They pass through the reports of this release unchanged.
+	Idle       []netip.Addr `json:"idle,omitempty"`
+	ByResolver bool         `json:"by_resolver,omitempty"`
+	TestedBy   []string     `json:"tested_by,omitempty"`
+	Late       bool         `json:"late,omitempty"`
+	Early      bool         `json:"early,omitempty"`
 }
 
 // GivenOn returns the entry of a command that a request from a host has brought to the host self.
