@@ -117,9 +117,9 @@ func TestOtherMachine(t *testing.T) {
 	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
 	other := l.addHost(t, "keepalived", "10.0.0.30", "backup", "")
 	held := map[string]string{vip: "32", vip6: "128"}
-	for ip, length := range held {
-		run(t, "ip", "-n", other.ns, "addr", "add", ip+"/"+length, "dev", "eth0")
-	}
+	run(t, "ip", "-n", other.ns, "addr", "add", vip+"/"+held[vip], "dev", "eth0")
+	// As keepalived does. A kernel that still looks for duplicates gives the address up when a host asks for it.
+	run(t, "ip", "-n", other.ns, "addr", "add", vip6+"/"+held[vip6], "dev", "eth0", "nodad")
 	for i, h := range all {
 		ip := []string{vip + "/24", vip6 + "/64 eth0"}[i] // the first host finds the one, the second one the other
 		h.edit(t, "vip: "+vip+"/24", "vip: ["+ip+", "+[]string{vip6 + "/64 eth0", vip + "/24"}[i]+"]")
