@@ -9,10 +9,12 @@ import (
 )
 
 // A machine can go on sending while it receives nothing, as with a broken fibre or a network card that hangs. It serves no client. So a node that
-// finds its machine deaf takes no duty, and stops talking: for the others it is cut off then.
+// finds its machine deaf stops talking: for the others it is cut off then.
 //
 // The proof is that the kernel counts no packet on any interface, although two machines that were there should have sent some. A firewall
 // does not cause that: the kernel counts what it drops. One silent machine proves nothing, because that one may be unable to send.
+//
+// Nodes can die together. So a deaf node still takes a duty, unless one of the silent machines is a gateway that has answered before.
 
 const (
 	// deafSuspectedAfter is the number of heartbeat intervals without a message after which the packets are counted, and deafProvedIn
@@ -35,6 +37,7 @@ type deafness struct {
 	suspected wake.Signal
 	proved    atomic.Bool
 	packets   atomic.Uint64 // that the kernel had counted by then
+	byGateway atomic.Bool   // a gateway that has answered before is among the witnesses
 }
 
 // suspectDeafness wakes watchDeafness if all other nodes are silent. It is called for each round of heartbeats.
@@ -74,13 +77,15 @@ func (g *Gossip) watchDeafness(ctx context.Context) {
 // provesDeaf reports whether no packet arrives for a while. witnesses are the nodes that should send one in each interval.
 func (g *Gossip) provesDeaf(ctx context.Context, witnesses int, every time.Duration) bool {
 	before, err := g.cfg.Received()
-	if g.cfg.AskGateway() { // after the count, which its answer has to change
+	asked, hasAnswered := g.cfg.AskGateway() // after the count, which its answer has to change
+	if asked {
 		witnesses++
 	}
 	if err != nil || witnesses < deafWitnesses {
 		return false
 	}
 	g.deafness.packets.Store(before)
+	g.deafness.byGateway.Store(asked && hasAnswered)
 	for round := 1; sleepFor(ctx, every); round++ {
 		if packets, err := g.cfg.Received(); err != nil || packets != before {
 			return false
@@ -112,10 +117,10 @@ func (g *Gossip) stayQuiet(ctx context.Context, last time.Time, every time.Durat
 // IsDeaf reports whether this node has found its machine deaf, and has heard no other node since.
 func (g *Gossip) IsDeaf() bool { return g.deafness.proved.Load() }
 
-// ReceivesNothing reports whether this node is deaf, and no packet at all has arrived since the proof. The other
-// nodes may only have died together: then the first packet of a client shows that this one is needed.
+// ReceivesNothing reports whether this node is deaf even to its gateway, and no packet at all has arrived since the proof.
+// The gateway may have died with the other nodes: then the first packet of a client shows that this one is needed.
 func (g *Gossip) ReceivesNothing() bool {
-	if !g.IsDeaf() {
+	if !g.IsDeaf() || !g.deafness.byGateway.Load() {
 		return false
 	}
 	packets, err := g.cfg.Received()

@@ -68,9 +68,9 @@ type Config struct {
 	// PortOpen reports that the port of the switch certainly passes packets. Nil means that this is unknown.
 	PortOpen func() bool
 	// Received returns how many packets have arrived at this machine; nil: it cannot be known. With it, AskGateway asks the default
-	// gateway for an answer, and reports whether it has done so. See deafness.go.
+	// gateway for an answer, and reports whether it has done so, and whether that one has answered before. See deafness.go.
 	Received   func() (uint64, error)
-	AskGateway func() bool
+	AskGateway func() (asked, hasAnswered bool)
 	// OnLife, if not nil, is called when a node is heard again after a silence, or
 	// when Life.HearsUs has changed, or round trips show a node that was late. It must return at once.
 	OnLife func(catalog.Owner)

@@ -31,13 +31,14 @@ import (
 //	                                   still: active since the same takeover as before;
 //	                                   stale: it was restarted, and its new record is on its way;
 //	                                   relayed: others passed on its record, no heartbeat came;
-//	                                   deaf: it has heard no node for takeover-after, and that goes on;
+//	                                   deaf: it has heard no node for takeover-after, and that goes on; with sends, its heartbeats arrive;
 //	                                   behind: its latest records have not arrived, as with all after a stall;
 //	                                   current: it has answered a heartbeat of just now;
 //	                                   company: 2 by default, as that of this node; earlier: of an earlier release;
 //	                                   far: this node does not ask it for heartbeats
 //	rule takes-back programs           see DutyRule
 //	me … deaf                          no packet arrives at this machine
+//	me … unreachable=WHY just          it has become so just now
 //	intents                            from then on, the story shows what the node intends. Others reply
 //	                                   at once if their heartbeats come
 //	rule service                       the hooks start and stop a service that binds the VIPs
@@ -84,6 +85,7 @@ type dutyPlayer struct {
 	start   time.Time
 	now     time.Time
 	silent  map[catalog.Owner]bool
+	sends   map[catalog.Owner]bool      // its heartbeats arrive without a round trip
 	gone    map[catalog.Owner]Candidate // with their last numbers
 	vips    error                       // why they cannot be added
 	asks    bool                        // show when it asks the neighbours
@@ -97,7 +99,7 @@ func playDuty(t *testing.T, text string) string {
 	p := &dutyPlayer{
 		t: t, start: start, now: start, rule: DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second},
 		at: Situation{Self: netip.MustParseAddr("10.0.0.2"), Company: 2, company: company{Complete: true}}, silent: map[catalog.Owner]bool{},
-		gone: map[catalog.Owner]Candidate{}, kernel: map[catalog.Owner]string{},
+		gone: map[catalog.Owner]Candidate{}, kernel: map[catalog.Owner]string{}, sends: map[catalog.Owner]bool{},
 	}
 	p.state.Duty = catalog.DutyInactive
 	return golden.Story(text, p.command, func() []string {
@@ -170,6 +172,9 @@ func (p *dutyPlayer) command(w []string) {
 				p.at.Obstacle, p.at.Unreachable = why, why
 			}
 		}
+		if has("just") {
+			p.at.UnreachableSince = p.now
+		}
 	case "other":
 		owner := netip.MustParseAddr(w[1])
 		i := slices.IndexFunc(p.at.Others, func(c Candidate) bool { return c.Owner == owner })
@@ -192,6 +197,7 @@ func (p *dutyPlayer) command(w []string) {
 		c.Single, c.Heartbeat = !has("old") && !has("plain"), p.now
 		if c.Alive, c.Far = true, has("far"); c.Far || has("deaf") {
 			c.Heartbeat, p.silent[owner] = heartbeat, true
+			p.sends[owner] = has("sends")
 			if has("deaf") && !heartbeat.IsZero() {
 				c.Heartbeat = earlier(heartbeat, p.now.Add(-p.rule.TakeoverAfter*8/10))
 			}
@@ -327,6 +333,9 @@ func failure(failed bool, text string) error {
 // hear receives a heartbeat of each node that sends them, and the result of the TCP probe.
 func (p *dutyPlayer) hear() {
 	for i := range p.at.Others {
+		if c := &p.at.Others[i]; p.sends[c.Owner] {
+			c.Heard = p.now
+		}
 		switch c := &p.at.Others[i]; {
 		case !p.silent[c.Owner]:
 			c.Heartbeat, c.Accepted = p.now, time.Time{}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -306,6 +307,30 @@ func testHears(t *testing.T, others int) {
 			}
 		case <-time.After(time.Minute):
 			t.Error("another machine is not heard")
+		}
+	})
+}
+
+// TestCutOffHostCallsNobody: while a host has proof that nothing arrives, it keeps its address, and does not announce it.
+func TestCutOffHostCallsNobody(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
+		var isCutOff atomic.Bool
+		m.ReceivesNothing = isCutOff.Load
+		run(t, m)
+		if err := m.Hold("db", db); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		isCutOff.Store(true)
+		announced := system.announcements()
+		time.Sleep(3 * announceInterval)
+		if n := system.announcements() - announced; n > 0 || !system.has(temporary(2, "10.0.0.100/32")) {
+			t.Fatalf("announced %d times, or lost the address", n)
+		}
+		isCutOff.Store(false)
+		time.Sleep(announceInterval)
+		if system.announcements() == announced {
+			t.Error("packets arrive again, and no client is called")
 		}
 	})
 }

@@ -82,6 +82,8 @@ type Options struct {
 	Elsewhere func(netip.Addr) Served
 	// IsDeaf reports whether this machine has stopped receiving, and no other host has got through since. It may be nil.
 	IsDeaf func() bool
+	// ReceivesNothing reports whether it has proof that not even a client gets through. It may be nil.
+	ReceivesNothing func() bool
 }
 
 // Manager holds the virtual IPs of this node. Its methods may be called from any

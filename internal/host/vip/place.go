@@ -97,12 +97,13 @@ func GatewayAnswers(self netip.Addr) bool {
 	})
 }
 
-// AskGateway asks the default gateway on the interface of an address for its link address, and reports whether it could. It waits for no answer.
-func AskGateway(self netip.Addr) bool {
+// AskGateway asks the default gateway on the interface of an address for its link address, and reports whether it could,
+// and whether that one has answered before. It waits for no answer.
+func AskGateway(self netip.Addr) (asked, hasAnswered bool) {
 	machine := new(kernel)
 	defer machine.Close()
 	gateway, found := machine.gatewayOf(self)
-	return found && machine.ask(gateway, nil, self) == nil // proxy ARP ignores a question without a sender
+	return found && machine.ask(gateway, nil, self) == nil, GatewayAnswers(self) // proxy ARP ignores a question without a sender
 }
 
 // gatewayOf returns the default gateway on the interface of an address of this machine.

@@ -237,6 +237,7 @@ func (m *Manager) stepAddress(view func() *machineView, h *holding, now time.Tim
 		h.contest = nil // a deaf machine takes no clients. It would answer when it hears again, just before it releases the address
 	}
 	switch isDue := h.announce.due(now); {
+	case isDue && m.ReceivesNothing != nil && m.ReceivesNothing(): // clients that followed would get no response
 	case isDue && !recalls && m.leavesClients(h):
 		_ = m.system.AnnounceTo(h.at, h.contest.with) // only so that the other machine knows of this one
 	case isDue || recalls:

@@ -123,7 +123,7 @@ func TestDutyVIPLinkDown(t *testing.T) {
 				}
 				if hosts == 1 {
 					end, moves = c.Hosts[1], 1
-					c.Within(500*time.Millisecond, "another host takes over", func() string { return c.Acts(end) })
+					c.Within(2500*time.Millisecond, "another host takes over", func() string { return c.Acts(end) })
 				}
 				time.Sleep(time.Minute)
 				for _, plug := range plugs {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -135,9 +136,10 @@ func TestReleaseUnhealthyIsNotTakenBack(t *testing.T) {
 	})
 }
 
-// TestCutOffStandbyDrawsNoClients: no packet arrives at a standby, and then it has no link. It never becomes active.
+// TestCutOffStandbyDrawsNoClients: no packet arrives at a standby, not even from its gateway, and then it has no link. It never becomes active.
 func TestCutOffStandbyDrawsNoClients(t *testing.T) {
 	eachFinding(t, 3, func(t *testing.T, c found) {
+		c.Net.AddGateway()
 		begin, standby, served := time.Now(), c.Hosts[1], c.reaches(c.Hosts[2], c.Hosts[0])
 		for _, fault := range []func() (heal func()){func() func() { return c.Net.Cut(sim.Deaf(standby.Addr)) }, standby.Unplug} {
 			heal := fault()
@@ -173,14 +175,89 @@ func TestSurvivorOfPair(t *testing.T) {
 	})
 }
 
-// TestSurvivorOnIdleNetwork: two of three hosts die together, and no gateway answers. The packet of a client shows that the third one is not deaf.
+// TestSurvivorOnIdleNetwork: two of three hosts die together, and no packet arrives at the third one. Silent peers are no proof.
 func TestSurvivorOnIdleNetwork(t *testing.T) {
-	findings["virtual IP"].tell(t, 3, func(t *testing.T, c found) {
+	eachFinding(t, 3, func(t *testing.T, c found) {
 		c.Hosts[0].Kill()
 		c.Hosts[1].Kill()
-		time.Sleep(10 * time.Second)
+		c.Within(4*time.Second, "the survivor serves", c.reaches(c.Hosts[2], c.Hosts[2]))
+	})
+}
+
+// TestSurvivorOfGateway: the gateway falls silent with the other hosts. The packet of a client shows that the last one is not deaf.
+func TestSurvivorOfGateway(t *testing.T) {
+	findings["virtual IP"].tell(t, 3, func(t *testing.T, c found) {
+		c.Net.AddGateway()
+		defer c.Net.Cut(sim.Deaf(c.Hosts[2].Addr))()
+		c.Hosts[0].Kill()
+		c.Hosts[1].Kill()
+		c.Holds(10*time.Second, "no host serves", c.reaches(c.Hosts[2]))
 		c.Net.AddClients()
-		c.Within(3500*time.Millisecond, "the survivor serves", c.reaches(c.Hosts[2], c.Hosts[2]))
+		c.Within(1200*time.Millisecond, "the survivor serves", c.reaches(c.Hosts[2], c.Hosts[2]))
+	})
+}
+
+// TestTakeoverEndsTakingBack: the successor serves, and then loses the service from its file. The broken host does not return.
+func TestTakeoverEndsTakingBack(t *testing.T) {
+	findings["hooks"].tell(t, 2, func(t *testing.T, c found) {
+		broken, successor := c.Hosts[0], c.Hosts[1]
+		broken.Break()
+		c.Within(5*time.Second, "the successor serves", c.reaches(broken, successor))
+		time.Sleep(time.Minute)
+		successor.Edit(func(cfg *config.Config) { cfg.Duties, cfg.Aliases = nil, nil })
+		if err := successor.Reload(); err != nil {
+			t.Fatal(err)
+		}
+		c.Within(5*time.Second, "it stops", c.reaches(broken))
+		c.Holds(30*time.Second, "no client ends at the broken host", c.reaches(broken))
+	})
+}
+
+// TestStandbyBehindFirewall: no gossip gets to the standby of a pair. Nothing moves until the holder fails or is drained.
+func TestStandbyBehindFirewall(t *testing.T) {
+	for name, leave := range map[string]func(*testing.T, *sim.Host){
+		"the service dies": func(_ *testing.T, h *sim.Host) { h.Break() },
+		"drain":            func(t *testing.T, h *sim.Host) { order(t, h, control.Order{Action: control.Drain, Alias: sim.Service}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			findings["hooks"].tell(t, 2, func(t *testing.T, c found) {
+				holder, standby := c.Hosts[0], c.Hosts[1]
+				heal := c.Net.Block(sim.Deaf(standby.Addr))
+				c.Holds(2*time.Minute, "the holder serves on", c.reaches(holder, holder))
+				leave(t, holder)
+				c.Within(3*time.Second, "the standby serves", c.reaches(holder, standby))
+				c.Holds(20*time.Second, "and goes on", c.reaches(holder, standby))
+				heal()
+				c.Holds(10*time.Second, "also without the firewall", c.reaches(holder, standby))
+			})
+		})
+	}
+}
+
+// TestWrongCheckBehindFirewall: the holder leaves the service to such a standby, whose check fails, too. It comes back.
+func TestWrongCheckBehindFirewall(t *testing.T) {
+	findings["hooks"].tell(t, 2, func(t *testing.T, c found) {
+		holder, standby := c.Hosts[0], c.Hosts[1]
+		defer c.Net.Block(sim.Deaf(standby.Addr))()
+		time.Sleep(time.Minute)
+		c.World.OtherMachine(true) // so the standby is still waiting when its check fails
+		holder.Break()
+		c.Within(5*time.Second, "the holder releases the service", c.reaches(holder))
+		standby.Break()
+		time.Sleep(5 * time.Second)
+		c.World.OtherMachine(false)
+		c.Within(2*time.Second, "the last holder serves", c.reaches(holder, holder))
+		c.Holds(15*time.Second, "and goes on", c.reaches(holder, holder))
+	})
+}
+
+// TestLinkFlaps: the link of the virtual IP is down for two seconds on the holder. Clients find it there afterwards.
+func TestLinkFlaps(t *testing.T) {
+	findings["virtual IP"].tell(t, 2, func(t *testing.T, c found) {
+		served, plug := c.reaches(c.Hosts[1], c.Hosts[0]), c.Hosts[0].UnplugVIP()
+		c.Holds(2*time.Second, "nothing moves", served)
+		plug()
+		c.Holds(10*time.Second, "nor afterwards", served)
 	})
 }
 

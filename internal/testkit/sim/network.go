@@ -59,6 +59,7 @@ type Network struct {
 	traffic   map[netip.Addr]*Traffic
 	received  map[netip.Addr]uint64    // packets, as a kernel counts them: also those that a firewall drops
 	clients   bool                     // their packets arrive at all hosts
+	gateway   bool                     // the hosts have one that answers
 	paused    map[netip.Addr]time.Time // hosts whose daemon stands still, until then
 	changed   chan struct{}            // closed and replaced whenever reachability changes
 }
@@ -151,6 +152,22 @@ func (n *Network) AddClients() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.clients = true
+}
+
+// AddGateway gives the hosts a gateway that answers them, unless a rule loses all that they send or receive.
+func (n *Network) AddGateway() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.gateway = true
+}
+
+func (n *Network) askGateway(a netip.Addr) (asked, hasAnswered bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if gateway := netip.IPv4Unspecified(); n.gateway && n.passesLocked(a, gateway) && n.passesLocked(gateway, a) {
+		n.received[a]++
+	}
+	return n.gateway, n.gateway
 }
 
 // areLinked reports whether packets pass between two hosts, in both directions.
