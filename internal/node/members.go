@@ -114,8 +114,14 @@ func (c *Core) noteRest(until time.Time) {
 	}
 }
 
-// noteDeaf records that no packet arrives. If two hosts miss each other, nothing else shows which one is cut off.
-func (c *Core) noteDeaf() { c.journal.Add(journal.Entry{Event: journal.Deaf}) }
+// noteDeaf records that no packet arrives, or one again. If two hosts miss each other, nothing else shows which one is cut off.
+func (c *Core) noteDeaf(isDeaf bool) {
+	event := journal.InTouch
+	if isDeaf {
+		event = journal.Deaf
+	}
+	c.journal.Add(journal.Entry{Event: event})
+}
 
 // noteOthers notes what changed on other nodes that are or were active for an alias of this one:
 // their journals may be lost with them.

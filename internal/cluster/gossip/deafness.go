@@ -105,7 +105,8 @@ func (g *Gossip) stayQuiet(ctx context.Context, last time.Time, every time.Durat
 	defer g.endDeafness()
 	g.log.Info("no packet arrives at this machine, so it serves no client: it sends no heartbeats until it hears another node")
 	if g.cfg.OnDeaf != nil {
-		g.cfg.OnDeaf()
+		g.cfg.OnDeaf(true)
+		defer g.cfg.OnDeaf(false)
 	}
 	for g.deafness.proved.Load() && g.admission.latest().Equal(last) { // the gate notices packets at once, and connections not
 		if !sleepFor(ctx, every) {

@@ -80,8 +80,8 @@ type Config struct {
 	// OnMissed, if not nil, is called at the end of a silence of at least two seconds and three heartbeats, unless the node has
 	// restarted. It must return at once.
 	OnMissed func(node catalog.Owner, silence time.Duration)
-	// OnDeaf, if not nil, is called when this node has found its machine deaf. It must return at once.
-	OnDeaf func()
+	// OnDeaf, if not nil, is called when this node has found its machine deaf, and when that is over. It must return at once.
+	OnDeaf func(isDeaf bool)
 	// OnRest, if not nil, is called with the time of the next heartbeat when the sender begins to wait, and with a zero time
 	// when it wakes. It must return at once.
 	OnRest func(until time.Time)

@@ -40,7 +40,7 @@ const (
 	Replaced Event = "replaced"
 	// Missed says that no heartbeat came from Peer for Seconds until now. No entry has it as lost meanwhile.
 	Missed Event = "missed"
-	// Deaf says that no packet arrives at this machine, although two others should send some.
+	// Deaf says that no packet arrives at this machine, although two others should send some. InTouch ends that, too.
 	Deaf Event = "deaf"
 	// Alone says that this node has heard no other one for Unnoticed seconds, although one should run. InTouch ends that.
 	Alone   Event = "alone"

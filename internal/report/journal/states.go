@@ -159,9 +159,9 @@ func (s *States) date(now availability.Standing, cause problem.Problem, look Loo
 	case now.OutOfTouch && before.vacant && look.Time.Sub(before.lasting.From) < availability.Takeover: // the silent server still answers
 		p.From = before.lasting.From
 		return p
+	case now.Vacant && slices.Contains(before.servers, now.Lost):
 	case !now.State.IsHarm() || now.State.Compare(before.state) < 0:
 		return p
-	case now.Vacant && slices.Contains(before.servers, now.Lost):
 	case now.Vacant && before.serves:
 		ending := s.ending(now.Name, look)
 		since, fromLastGood = ending.Since, ending.FromLastGood

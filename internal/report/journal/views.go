@@ -24,8 +24,10 @@ type views struct {
 
 	// Of the latest daemon:
 	started, lastSign time.Time
-	lastGood          map[string]time.Time // of each check that has failed
-	hasStates         bool                 // releases before 0.11 have recorded none
+	lastGood          map[string]time.Time  // of each check that has failed
+	lastEvent         map[string]time.Time  // of each alias
+	holders           map[string]netip.Addr // the other host that is active for an alias
+	hasStates         bool                  // releases before 0.11 have recorded none
 }
 
 // read takes the next entry.
@@ -46,8 +48,17 @@ func (v *views) read(e Entry) {
 		v.watch.Erase(e.Time.Add(-duration(e.Seconds)), e.Time)
 	case Alone, Deaf:
 		v.noteCompany(sighting.Alone, v.began(e))
-	case InTouch, Missed, Joined:
+	case InTouch, Joined:
 		v.noteCompany(sighting.InTouch, v.began(e))
+	case Missed:
+		v.noteCompany(sighting.InTouch, e.Time)
+		v.readSilence(e)
+	case Seen:
+		if e.Status == string(Active) {
+			v.holders[e.Alias] = e.Peer
+		} else if e.Status == string(Inactive) && v.holders[e.Alias] == e.Peer {
+			delete(v.holders, e.Alias)
+		}
 	case State:
 		v.readState(e)
 	case Tried, Tested, TestedSilent:
@@ -56,10 +67,14 @@ func (v *views) read(e Entry) {
 		v.readTakeover(e)
 	case Unhealthy:
 		v.lastGood[e.Alias] = v.began(e)
+		v.retract(e.Alias, firstHand(availability.Up), mayHaveFailed, v.began(e), e.Time)
 	case Inactive:
 		v.readRelease(e)
 	}
-	if !v.hasStates && e.Alias != "" {
+	if e.Alias == "" {
+		return
+	}
+	if v.lastEvent[e.Alias] = e.Time; !v.hasStates {
 		v.readDuty(e)
 	}
 }
@@ -84,7 +99,7 @@ func (v *views) restart(e Entry) {
 	v.watch.Cut(v.lastSign)
 	v.watch.Note(sighting.InTouch, e.Time, forever)
 	v.started, v.lastSign, v.hasStates = e.Time, e.Time, false
-	v.lastGood = map[string]time.Time{}
+	v.lastGood, v.lastEvent, v.holders = map[string]time.Time{}, map[string]time.Time{}, map[string]netip.Addr{}
 }
 
 // began returns to when an entry dates its change back.
@@ -139,15 +154,50 @@ func (v *views) readState(e Entry) {
 	case claim.State == availability.Down:
 		claim.Certain = !e.Vacant
 	case claim.State == availability.Up && e.Kind == availability.Service && !e.Serves:
-		claim.Weight = sighting.Hearsay
+		claim = hearsServer
 	case claim.State == availability.Unknown && e.Reason != OutOfTouch:
 		claim = sighting.Claim{}
 	}
 	for _, name := range e.Names {
+		from := v.began(e)
+		if e.Serves && !claim.State.IsHarm() && v.lastEvent[name].After(from) { // a look is asked for by the first step of a takeover
+			from = v.lastEvent[name]
+		}
 		if s := v.of(e.Kind, name); e.Status == Withdrawn {
 			s.Views.Cut(e.Time)
 		} else {
-			s.Views.Note(claim, v.began(e), forever)
+			s.Views.Note(claim, from, forever)
+		}
+	}
+}
+
+var (
+	hearsServer = sighting.Claim{State: availability.Up, Weight: sighting.Hearsay}
+	// mayHaveFailed is what a server says of the time after its last good check. It yields to another host that serves.
+	mayHaveFailed = sighting.Claim{State: availability.Down, Weight: sighting.Hearsay}
+)
+
+// retract replaces a claim about a service that has outlasted its last proof, and returns the times in which it stood.
+func (v *views) retract(alias string, old, better sighting.Claim, from, to time.Time) (stood sighting.Track[sighting.Claim]) {
+	s := v.subjects[availability.OfService(alias)]
+	if s == nil {
+		return nil
+	}
+	stood = slices.DeleteFunc(s.Views.Between(from, to), func(view sighting.Sighting[sighting.Claim]) bool { return view.Saw != old })
+	for _, view := range stood {
+		s.Views.Insert(better, view.From, view.To)
+	}
+	return stood
+}
+
+// readSilence takes a silence of an active host that no look has noticed, as a look would have. No polls for tests came in it.
+func (v *views) readSilence(e Entry) {
+	for alias, holder := range v.holders {
+		if holder != e.Peer {
+			continue
+		}
+		for _, view := range v.retract(alias, hearsServer, firstHand(availability.Down), v.back(e, e.Seconds), e.Time) {
+			v.of(availability.Service, alias).Tests.Erase(view.From, view.To)
 		}
 	}
 }

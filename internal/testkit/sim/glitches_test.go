@@ -86,14 +86,15 @@ func wantOutages(t *testing.T, h *sim.Host, since time.Time, times int, seconds 
 	}
 }
 
-// One of two backends answers with an error. Now and then both testers get it three times in a row, which is no outage.
-// A real one soon after that has its whole length.
+// One of two backends answers with an error. Now and then both testers get it three times in a row, which is no outage once they
+// know that it fails now and then. A real one soon after that has its whole length.
 func TestHalfOfRequestsFail(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		begin := time.Now()
 		answerInTurn(c, "x..xx.xxx...")
 		time.Sleep(2 * time.Minute)
-		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Text(), "fails now and then", "was degraded", "!was down")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin).Text(), "fails now and then", "was degraded")
+		wantWords(t, historyOn(t, c.Hosts[1], sim.Service, begin.Add(availability.GlitchWindow)).Text(), "was degraded", "!was down")
 
 		blockAt(c, c.Hosts[0], sim.Rejected)
 		time.Sleep(20 * time.Second)
