@@ -97,7 +97,7 @@ func (e Evidence) judgeSilence(silence Sighting[Cause]) (c Cause, stays bool) {
 		return slices.ContainsFunc(e.logOf(host).Watch.Between(noticed, silence.To), func(s Sighting[Company]) bool { return s.Saw == Alone })
 	}
 	_, c.RanOn = e.logOf(c.Host).Watch.At(noticed)
-	if !c.RanOn && !wasAlone(c.Other) {
+	if company, _ := e.logOf(c.Other).Watch.At(noticed); !c.RanOn && company == InTouch {
 		c.Other = netip.Addr{}
 		return c, true
 	}

@@ -174,7 +174,7 @@ func (v *views) readState(e Entry) {
 var (
 	hearsServer = sighting.Claim{State: availability.Up, Weight: sighting.Hearsay}
 	// mayHaveFailed is what a server says of the time after its last good check. It yields to another host that serves.
-	mayHaveFailed = sighting.Claim{State: availability.Down, Weight: sighting.Hearsay}
+	mayHaveFailed = sighting.Claim{State: availability.Down, Weight: sighting.Hindsight}
 )
 
 // retract replaces a claim about a service that has outlasted its last proof, and returns the times in which it stood.

@@ -21,7 +21,7 @@ func entriesAt(t *testing.T, lines ...string) (all []Entry) {
 		switch e.Event {
 		case State, Tried:
 			e.Kind, e.Names = availability.Service, []string{"web"}
-		case Active, Inactive, Healthy, Unhealthy, Waited, Tested, TestedSilent, Trouble:
+		case Active, Inactive, Healthy, Unhealthy, Waited, Seen, Tested, TestedSilent, Trouble:
 			e.Alias = "web"
 		}
 		if err := json.Unmarshal([]byte("{"+words[2]+"}"), &e); err != nil {
@@ -44,6 +44,7 @@ func laneLetters(log sighting.Log, missing int) (letters string) {
 
 func TestViewsOfEachRelease(t *testing.T) {
 	const up, down = `"status": "up"`, `"status": "down"`
+	const serves, holder = `"serves": true, ` + up, `"peer": "192.0.2.9", "status": "active"`
 	for name, c := range map[string]struct {
 		lines []string
 		want  string
@@ -55,6 +56,11 @@ func TestViewsOfEachRelease(t *testing.T) {
 		"it is given up":             {[]string{"0 started", "0 state " + down, `4 state "status": "withdrawn"`}, "DDDD??????"},
 		"a takeover between looks":   {[]string{"0 started", "0 state " + up, `5 active "cause": {"code": "silent"}, "unnoticed": 2`}, "...DD....."},
 		"a release between looks":    {[]string{"0 started", "0 state " + up, `5 unhealthy "unnoticed": 2`, `6 inactive "cause": {"code": "unhealthy"}`}, "...DDD...."},
+		"a takeover ends in a look":  {[]string{"0 started", "0 state " + down, "5 active", `6 state "unnoticed": 3, ` + serves}, "DDDDD....."},
+		"a server fails its check":   {[]string{"0 started", "0 state " + serves, `5 unhealthy "unnoticed": 2`, "5 state " + up}, "...DD....."},
+		"a silence between looks":    {[]string{"0 started", "0 seen " + holder, "0 state " + up, "0 tried " + up, `5 missed "peer": "192.0.2.9", "duration": 2`}, "...DD....."},
+		"a silence of a standby":     {[]string{"0 started", "0 seen " + holder, "0 state " + up, `5 missed "peer": "192.0.2.8", "duration": 2`}, ".........."},
+		"a short deafness":           {[]string{"0 started", "0 state " + up, "3 deaf", "4 in-touch"}, "...D......"},
 		"starts and stops are cut":   {[]string{"0 state " + down, `5 reloaded "cut": true`}, "?????DDDDD"},
 		"tests":                      {[]string{"0 started", "0 tried " + up, `6 tried "unnoticed": 3, "duration": 4, ` + down, `9 tried "status": "unknown", "unnoticed": 1`}, "..?DDDDD??"},
 		"between two results":        {[]string{"0 started", "0 state " + up, "0 tried " + up, `6 tried "unnoticed": 2, "duration": 3, ` + down}, "...?DDDDDD"},
