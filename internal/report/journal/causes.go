@@ -268,7 +268,7 @@ func (c *causes) readProblem(e Entry) {
 			what.Code = sighting.LinkDown
 		case e.Peer.IsValid(): // gossip loses that host only some seconds later
 			what = sighting.Cause{Code: sighting.Silent, Host: e.Peer, Other: c.host}
-		case row.Clients == problem.Harmless: // such as a failed check, which has its own entry
+		case e.Cause.Code == "", row.Code == problem.CheckFails.Code: // a failed check has its own entry
 			what.Code = ""
 		case e.Static:
 			what.Code = sighting.Withheld
