@@ -57,8 +57,11 @@ func (e Evidence) Outages(subject availability.Subject, since time.Time) (all []
 }
 
 // isFirstStart reports whether it is only the wait for the first host of a new service. No client has lost anything.
+// Only the log of that host says that the service was free. The others have seen no fault.
 func (o Outage) isFirstStart(firstSeen, now time.Time) bool {
-	return !o.From.After(firstSeen) && o.To.Before(now) && o.Causes[0].Saw.Code == Free
+	c := o.Causes[0].Saw
+	isFaultless := c.Code == Free || c.Code == Unknown && !c.Host.IsValid() && o.To.Sub(o.From) < usualFailover
+	return !o.From.After(firstSeen) && o.To.Before(now) && isFaultless
 }
 
 // between returns the part of an outage between two times.
