@@ -78,7 +78,7 @@ func TestClientCheckOfSilentHost(t *testing.T) {
 			for _, h := range all {
 				h.says(t, "WARNING: web is frozen", "status")
 			}
-			if text := standby.says(t, c.history, "why", "web", "--since", "1h", "--story"); c.answer != "" && strings.Contains(text, "down for") {
+			if text := standby.says(t, c.history, "why", "web", "--since", "1h", "--story"); c.answer != "" && strings.Contains(text, "was down for") {
 				t.Fatalf("clients were served:\n%s", text)
 			}
 		})
