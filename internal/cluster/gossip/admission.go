@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/lib/wake"
 )
 
 // refusedAfter is how long no message may come from a node with our key before the refusals of others count. A single
@@ -53,14 +54,7 @@ func newAdmission(self catalog.Owner) *admission {
 	}
 }
 
-func (a *admission) isAdmitted() bool {
-	select {
-	case <-a.done:
-		return true
-	default:
-		return false
-	}
-}
+func (a *admission) isAdmitted() bool { return wake.IsClosed(a.done) }
 
 func (a *admission) admit() { a.once.Do(func() { close(a.done) }) }
 

@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/core/catalog/wire"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/netio"
+	"murakumo/internal/lib/wake"
 )
 
 // Two hosts can use one address: a copied configuration file, or a cloned machine. Then their
@@ -54,15 +55,6 @@ const (
 )
 
 var errTaken = errors.New("another host has this node's address, so this one takes no part in gossip")
-
-func (c *claim) isConfirmed() bool {
-	select {
-	case <-c.confirmed:
-		return true
-	default:
-		return false
-	}
-}
 
 func (c *claim) isTaken(now time.Time) bool {
 	c.mu.Lock()
@@ -215,7 +207,7 @@ func (g *Gossip) judge(v *catalog.View, now time.Time) {
 	changed := (g.claim.excluded == "") != (excluded == "")
 	g.claim.excluded = excluded
 	g.claim.mu.Unlock()
-	if excluded != "" || !g.claim.isConfirmed() {
+	if excluded != "" || !wake.IsClosed(g.claim.confirmed) {
 		same = append(same, g.cfg.Self)
 	}
 	g.heartbeats.claim(same, now)

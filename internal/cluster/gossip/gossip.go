@@ -174,7 +174,7 @@ func New(cfg Config, cat *catalog.Catalog) (*Gossip, error) {
 		complete:  make(chan struct{}),
 
 		heartbeats: newHeartbeats(cfg.Self, time.Now()),
-		direct:     direct{wake: wake.New()},
+		direct:     direct{wake: wake.New(), shared: make(map[conflict]time.Time)},
 		deafness:   deafness{suspected: wake.New()},
 		admission:  newAdmission(cfg.Self),
 		claim:      claim{confirmed: make(chan struct{})},
@@ -244,11 +244,10 @@ func (g *Gossip) SkipGoodbye() { g.skipGoodbye.Store(true) }
 func (g *Gossip) Run(ctx context.Context) error {
 	transport, port := g.cfg.Transport, g.cfg.Port
 	if transport == nil {
-		s, err := g.sockets()
-		if err != nil {
+		if err := g.Listen(); err != nil {
 			return err
 		}
-		transport, port = s, s.Port()
+		transport, port = g.bound, g.bound.Port()
 	}
 	g.openGate(transport)
 	g.port.Store(uint32(port))

@@ -63,6 +63,9 @@ func TestHeartbeats(t *testing.T) {
 			}
 		}
 		mu.Lock()
+		if calls[c.all[3].addr] != 0 {
+			t.Error("a member that is no candidate gets heartbeats while all is well")
+		}
 		clear(silent) // at the start, none was heard
 		mu.Unlock()
 		heal := c.net.Cut(sim.Deaf(b.addr))
@@ -84,7 +87,7 @@ func TestHeartbeats(t *testing.T) {
 		within(t, every+10*time.Millisecond, "the candidates hear each other again", func() error { return hear(candidates, every) })
 		mu.Lock()
 		defer mu.Unlock()
-		if calls[a.addr] != 1 || calls[b.addr] < 2 || calls[c.all[3].addr] != 0 {
+		if calls[a.addr] != 1 || calls[b.addr] < 2 {
 			t.Errorf("OnLife was called: %v", calls)
 		}
 	})

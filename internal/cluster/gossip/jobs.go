@@ -6,12 +6,12 @@ import "sync"
 // it can be asked to start one while the owner waits for them.
 type jobs struct {
 	limit int
+	all   sync.WaitGroup
 
 	mu      sync.Mutex // guards all below
 	running int
 	keys    map[string]bool // of those that are running
 	ended   bool
-	idle    chan struct{} // closed when ended and none is running
 }
 
 // try starts fn and returns true, unless too many are running, Wait was called, or one with
@@ -29,10 +29,10 @@ func (j *jobs) try(key string, fn func()) bool {
 		}
 		j.keys[key] = true
 	}
-	go func() {
+	j.all.Go(func() {
 		defer j.finish(key)
 		fn()
-	}()
+	})
 	return true
 }
 
@@ -40,22 +40,13 @@ func (j *jobs) finish(key string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	delete(j.keys, key)
-	if j.running--; j.running == 0 && j.ended {
-		close(j.idle)
-	}
+	j.running--
 }
 
 // Wait starts no more jobs and waits for those that are running.
 func (j *jobs) Wait() {
 	j.mu.Lock()
-	if !j.ended {
-		j.ended = true
-		j.idle = make(chan struct{})
-		if j.running == 0 {
-			close(j.idle)
-		}
-	}
-	idle := j.idle
+	j.ended = true
 	j.mu.Unlock()
-	<-idle
+	j.all.Wait()
 }

@@ -5,16 +5,11 @@ import "murakumo/internal/cluster/gossip/sockets"
 // Listen opens the sockets, so that a port in use is reported before anything
 // else starts. Without it, Run opens them. The caller must call Run or Close
 // afterwards.
-func (g *Gossip) Listen() error {
-	if g.cfg.Transport != nil {
-		return nil
+func (g *Gossip) Listen() (err error) {
+	if g.cfg.Transport == nil && g.bound == nil {
+		g.bound, err = sockets.Listen(g.cfg.Self, g.cfg.Port, g.log)
 	}
-	s, err := sockets.Listen(g.cfg.Self, g.cfg.Port, g.log)
-	if err != nil {
-		return err
-	}
-	g.bound = s
-	return nil
+	return err
 }
 
 // Close closes the sockets from Listen if Run is not called.
@@ -23,14 +18,6 @@ func (g *Gossip) Close() error {
 		return nil
 	}
 	return g.bound.Shutdown()
-}
-
-// sockets returns those from Listen, or opens them.
-func (g *Gossip) sockets() (*sockets.Sockets, error) {
-	if g.bound != nil {
-		return g.bound, nil
-	}
-	return sockets.Listen(g.cfg.Self, g.cfg.Port, g.log)
 }
 
 // CheckLocks takes and releases the locks that all messages and changes need.

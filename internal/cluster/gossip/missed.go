@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -41,9 +42,7 @@ func isShared(n *catalog.Name) bool {
 func (g *Gossip) Hosts() map[netip.Addr]time.Time {
 	all := map[netip.Addr]time.Time{}
 	if !g.compared.Load() {
-		for o, since := range g.cfg.Hosts {
-			all[o] = since
-		}
+		maps.Copy(all, g.cfg.Hosts)
 	}
 	v := g.cat.View()
 	for m := range v.Members() {

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,6 +29,8 @@ type trips struct {
 const (
 	// maxVouches keeps a heartbeat within one packet.
 	maxVouches = 16
+	// maxVouchers is how many members are asked while a node is late: one of them can have the same fault.
+	maxVouchers = 2
 	// echoWithin is how many intervals an echo may take until it proves less than its arrival: one for each direction.
 	echoWithin = 2
 	// stoodStill is the company of a process that may just have been replaced.
@@ -89,13 +92,43 @@ func (h *heartbeats) noteTrips(b heartbeat, sentAt, now time.Time) (isBack bool)
 
 // vouches returns the recent round trips with other nodes than the receiver.
 func (h *heartbeats) vouches(to catalog.Owner, now time.Time) (all []vouch) {
-	for o := range h.wanted {
-		o = o.Unmap()
+	for o := range h.to {
 		if t := h.trips[o]; o != to && now.Sub(t.Direct) < h.patience(o)/2 && len(all) < maxVouches {
 			all = append(all, vouch{o, max(0, now.Sub(t.Direct)), t.Named, t.Company})
 		}
 	}
 	return all
+}
+
+// askVouchers asks further members for heartbeats while a node that lives is late: only the path to it may be cut.
+// They are those with the lowest addresses, so that both ends of the path ask the same ones.
+func (h *heartbeats) askVouchers(v *catalog.View, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var intervals []time.Duration
+	for o, r := range h.to {
+		if m, _ := v.Member(o); m.Status == catalog.Alive && h.isLate(o, now) {
+			intervals = append(intervals, r.every)
+		}
+	}
+	vouchers := map[catalog.Owner]time.Duration{}
+	if len(intervals) > 0 {
+		for _, m := range slices.SortedFunc(v.Members(), func(a, b catalog.Member) int { return a.Owner.Compare(b.Owner) }) {
+			if m.Status == catalog.Alive && m.Owner != h.self && !h.isLate(m.Owner, now) && len(vouchers) < maxVouchers {
+				vouchers[m.Owner] = slices.Min(intervals)
+			}
+		}
+	}
+	if !maps.Equal(vouchers, h.vouchers) {
+		h.vouchers = vouchers
+		h.update(now)
+	}
+}
+
+// isLate reports whether a wanted node has missed more than one round trip.
+func (h *heartbeats) isLate(o catalog.Owner, now time.Time) bool {
+	r := h.to[o]
+	return r != nil && !r.since.IsZero() && min(now.Sub(r.since), now.Sub(h.trips[o].Direct)) >= h.patience(o)/4
 }
 
 // Company returns a number that rises with each node that this one has reached without a gap for as long as

@@ -109,3 +109,33 @@ func TestEarlierReleaseDecidesFirst(t *testing.T) {
 		}
 	})
 }
+
+// TestVouchersOnlyWhileLate: a member that is no candidate gets heartbeats only during a cut, and does not seem deaf afterwards.
+func TestVouchersOnlyWhileLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := tripNodes(2)
+		a, b, member := n[0], n[1], newHeartbeats(netip.MustParseAddr("10.0.0.3"), time.Now())
+		cat := catalog.New(catalog.Options{Self: a.self})
+		cat.SetStatus(b.self, catalog.Alive, time.Now())
+		cat.SetStatus(member.self, catalog.Alive, time.Now())
+		isAskedAfter := func(paths ...[2]*heartbeats) bool {
+			beatFor(t, time.Second, paths...)
+			a.askVouchers(cat.View(), time.Now())
+			return a.to[member.self] != nil
+		}
+		ab, ba, toMember, fromMember := [2]*heartbeats{a, b}, [2]*heartbeats{b, a}, [2]*heartbeats{a, member}, [2]*heartbeats{member, a}
+		if isAskedAfter(ab, ba) {
+			t.Error("it is asked while all is well")
+		}
+		if !isAskedAfter() {
+			t.Error("it is not asked during the cut")
+		}
+		if isAskedAfter(ab, ba, toMember, fromMember) {
+			t.Error("it is asked after the cut")
+		}
+		beatFor(t, 6*time.Second, fromMember)
+		if a.hears(member.self, time.Now()) && !a.life(member.self).HearsUs {
+			t.Error("its further answers show it as deaf")
+		}
+	})
+}

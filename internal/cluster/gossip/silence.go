@@ -45,7 +45,7 @@ func (h *heartbeats) day(now time.Time) int { return int(now.Sub(h.started) / (2
 // its own heartbeat to the node was much too late. That includes the present interval, because after
 // a stall, packets can be read before the sender runs.
 func (r *receiver) stalledUntil(now time.Time) time.Duration {
-	if r.isLate(now) {
+	if !r.sent.IsZero() && now.Sub(r.sent) > r.every*3/2 {
 		return r.stalled + now.Sub(r.sent)
 	}
 	return r.stalled

@@ -55,12 +55,15 @@ func TestRandom(t *testing.T) {
 func schedule(t *testing.T, seed uint64) (setup, outcome) {
 	r := rand.New(rand.NewPCG(seed, 7))
 	u := setup{hosts: []int{3, 2, 3, 4}[seed%4], hooks: r.IntN(3) == 0, routed: r.IntN(4) == 0, noisy: r.IntN(2) == 0}
+	if u.hosts == 2 {
+		u.others = r.IntN(2)
+	}
 	w := newWorld(t, u, seed)
 	var running sync.WaitGroup
 	busy, kinds := map[*sim.Host]bool{}, len(w.faults(nil, nil, 0))
 	for range 8 {
 		time.Sleep(time.Duration(r.Int64N(int64(14 * s))))
-		h, other := w.Hosts[r.IntN(u.hosts)], w.Hosts[r.IntN(u.hosts)]
+		h, other := w.Hosts[r.IntN(u.hosts)], w.Hosts[r.IntN(len(w.Hosts))]
 		kind, atHolder := r.IntN(kinds), r.IntN(2) == 0
 		longest := []time.Duration{4 * s, 12 * s, 25 * s}[r.IntN(3)]
 		d := s/2 + time.Duration(r.Int64N(int64(longest)))

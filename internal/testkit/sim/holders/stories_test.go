@@ -15,6 +15,8 @@ const (
 	replaced, replacedIfHeard = 3200 * time.Millisecond, 3800 * time.Millisecond
 	// meeting is how long two holders need to find each other.
 	meeting = 400 * time.Millisecond
+	// noticed is how long a dead service keeps the address: until the next check, and the one that confirms it.
+	noticed = 1300 * time.Millisecond
 	lasts   = 15 * s
 )
 
@@ -22,6 +24,8 @@ var (
 	pair, trio = setup{hosts: 2}, setup{hosts: 3}
 	noisyTrio  = setup{hosts: 3, noisy: true}
 	routedTrio = setup{hosts: 3, routed: true}
+
+	routedPairAndMember = setup{hosts: 2, others: 1, routed: true}
 )
 
 // stories have one fault each, and the worst outcome that it may have. The first host is the holder.
@@ -32,7 +36,7 @@ var stories = []struct {
 	worst outcome
 }{
 	{"holder dies", trio, func(w *world, h []*sim.Host) { h[0].Kill() }, outcome{none: replaced, moves: 1}},
-	{"service dies", trio, func(w *world, h []*sim.Host) { h[0].Break() }, outcome{none: 2 * tick, moves: 1}},
+	{"service dies", trio, func(w *world, h []*sim.Host) { h[0].Break() }, outcome{none: noticed, moves: 1}},
 	{"pair, holder is paused", pair, func(w *world, h []*sim.Host) { w.pause(h[0], 6*s) }, outcome{none: replaced, moves: 1}},
 	{"pair, standby is deaf", pair, func(w *world, h []*sim.Host) { during(lasts, w.deaf(h[1])) }, outcome{two: meeting}},
 	{"pair, standby is mute", pair, func(w *world, h []*sim.Host) { during(lasts, w.mute(h[1])) }, outcome{two: meeting}},
@@ -52,6 +56,12 @@ var stories = []struct {
 		during(8*s, func() { a(); b(); c() })
 	}, outcome{}},
 	{"one path is cut", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Cut(between(h[0], h[1]))) }, outcome{}},
+	{"pair and a third member, one path is cut", routedPairAndMember, func(w *world, h []*sim.Host) { during(4*lasts, w.Net.Cut(between(h[0], h[1]))) }, outcome{}},
+	{"pair and a third member, holder dies behind a cut path", routedPairAndMember, func(w *world, h []*sim.Host) {
+		w.Net.Cut(between(h[0], h[1]))
+		during(lasts, h[0].Kill)
+	}, outcome{none: replaced, moves: 1}},
+	{"pair, check is wrong on both", pair, func(w *world, h []*sim.Host) { h[0].TakeOut(); h[1].TakeOut() }, outcome{none: meeting, moves: 1}},
 	{"no gossip reaches a standby", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Block(into(h[1]))) }, outcome{two: lasts}},
 	{"holder and its successor are cut off in turn", setup{hosts: 4}, func(w *world, h []*sim.Host) {
 		back := w.port(h[0])

@@ -16,7 +16,8 @@ const s, tick = time.Second, 10 * time.Millisecond
 
 // setup is a cluster with one service.
 type setup struct {
-	hosts  int
+	hosts  int // the candidates
+	others int // further members
 	hooks  bool
 	routed bool // no host can ask for the address by ARP
 	noisy  bool // each host receives packets on a second network
@@ -24,7 +25,7 @@ type setup struct {
 
 // outcome is what a client has seen.
 type outcome struct {
-	// none is the time in which no reachable host had the address, although a healthy one could. longest is its longest part.
+	// none is the time in which no reachable host had the address and a working service, although a healthy one could. longest is its longest part.
 	none, longest time.Duration
 	// two is the time in which two reachable hosts had it.
 	two time.Duration
@@ -35,7 +36,8 @@ type outcome struct {
 // world is a cluster and its client. A host that is off, cut off, deaf, mute or paused serves no client.
 type world struct {
 	*sim.Cluster
-	t *testing.T
+	t          *testing.T
+	candidates []*sim.Host
 
 	mu   sync.Mutex // guards all below
 	seen outcome
@@ -50,9 +52,13 @@ type world struct {
 var noise = netip.MustParseAddr("10.9.9.9")
 
 func newWorld(t *testing.T, u setup, seed uint64) *world {
-	w := &world{Cluster: sim.NewSeededCluster(t, u.hosts, seed), t: t, away: map[*sim.Host]int{}, excused: map[*sim.Host]time.Time{}}
+	w := &world{Cluster: sim.NewSeededCluster(t, u.hosts+u.others, seed), t: t, away: map[*sim.Host]int{}, excused: map[*sim.Host]time.Time{}}
+	w.candidates = w.Hosts[:u.hosts]
+	for _, h := range w.Hosts[u.hosts:] {
+		h.Edit(func(c *config.Config) { c.Aliases, c.HealthChecks = nil, nil })
+	}
 	w.OneActive()
-	for _, h := range w.Hosts {
+	for _, h := range w.candidates {
 		h.Edit(func(c *config.Config) {
 			c.Aliases[0].Priority = catalog.Master // one file for all, as murakumo init writes it
 			if u.hooks {
@@ -92,11 +98,11 @@ func (w *world) look() {
 	defer w.mu.Unlock()
 	isAble := func(h *sim.Host) bool { return w.away[h] == 0 && h.Running() && h.Works() }
 	reached := slices.DeleteFunc(slices.Clone(w.Hosts), func(h *sim.Host) bool { return w.away[h] > 0 || !slices.Contains(holders, h.Addr) })
-	couldServe := slices.ContainsFunc(w.Hosts, func(h *sim.Host) bool { return isAble(h) && now.After(w.excused[h]) })
+	couldServe := slices.ContainsFunc(w.candidates, func(h *sim.Host) bool { return isAble(h) && now.After(w.excused[h]) })
 	if len(reached) > 1 {
 		w.seen.two += tick
 	}
-	if w.gap += tick; len(reached) > 0 || !couldServe {
+	if w.gap += tick; slices.ContainsFunc(reached, (*sim.Host).Works) || !couldServe {
 		w.gap = 0
 	} else {
 		w.seen.none, w.seen.longest = w.seen.none+tick, max(w.seen.longest, w.gap)
