@@ -74,12 +74,12 @@ var faults = []*fault{
 		return s.drop(from(s.holder)+to(s.standby)+some, from(s.standby)+to(s.holder)+some)
 	}},
 	{number: 13, title: "the check becomes wrong on both hosts", lasts: usual, cause: func(s *site) func() {
-		s.holder.service.Signal(changeGreeting)
-		time.AfterFunc(1500*time.Millisecond, func() { s.standby.service.Signal(changeGreeting) })
-		return func() {
+		change := func() {
 			s.holder.service.Signal(changeGreeting)
 			s.standby.service.Signal(changeGreeting)
 		}
+		change()
+		return change
 	}},
 }
 
