@@ -22,14 +22,33 @@ var runs = flag.Int("runs", 0, "how many random schedules to run, if not as usua
 // longGap is more than two takeovers.
 const longGap = 6 * s
 
-// In 200 schedules from the seed 1000, 0.11 had so many with a long gap, and so many needless moves.
-const measured, releasedLongGaps, releasedNeedless = 200, 44, 75
+// In the 200 schedules from this seed on, 0.11 had so many with a long gap, and so many needless moves.
+const (
+	measuredSeed, measured             = 5000, 200
+	releasedLongGaps, releasedNeedless = 46, 56
+)
 
-// TestRandom: one holder is left after each schedule. Enough of them must also be better than those of 0.11.
+// TestRandom: one holder is left after each schedule.
 func TestRandom(t *testing.T) {
+	measure(t, needs.Seed(t), cmp.Or(*runs, needs.Size(2, 8, measured)))
+}
+
+// TestTargets: the same schedules have a third fewer long gaps than with 0.11, and half the needless moves.
+func TestTargets(t *testing.T) {
+	needs.OnlySoak(t)
+	longGaps, needless := measure(t, measuredSeed, measured)
+	if most := releasedLongGaps * 2 / 3; longGaps > most {
+		t.Errorf("%d schedules have a long gap, want at most %d", longGaps, most)
+	}
+	if most := releasedNeedless / 2; needless > most {
+		t.Errorf("%d needless moves, want at most %d", needless, most)
+	}
+}
+
+// measure runs n schedules, and logs their totals.
+func measure(t *testing.T, first uint64, n int) (longGaps, needless int) {
 	var sum outcome
-	longGaps, inPairs := 0, 0
-	first, n := needs.Seed(t), cmp.Or(*runs, needs.Size(2, 8, measured))
+	inPairs := 0
 	for seed := first; seed < first+uint64(n); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -46,9 +65,7 @@ func TestRandom(t *testing.T) {
 	}
 	t.Logf("%d schedules, %d with a gap over %v; no holder for %v, two for %v; %d needless moves, %d of them in pairs",
 		n, longGaps, longGap, sum.none, sum.two, sum.needless, inPairs)
-	if n >= measured && (longGaps*measured >= releasedLongGaps*n || sum.needless*measured >= releasedNeedless*n) {
-		t.Errorf("in %d schedules, 0.11 had %d with such a gap, and %d needless moves", measured, releasedLongGaps, releasedNeedless)
-	}
+	return longGaps, sum.needless
 }
 
 // schedule has up to eight faults in about a minute. They overlap, and half of them hit the holder.
