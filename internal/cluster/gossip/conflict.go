@@ -149,14 +149,6 @@ func (h heartbeat) precedes(o heartbeat) bool {
 	return earlier > 0 || o.every > 0 // regular heartbeats to its own address: it has yielded, or started just now
 }
 
-// compareProcesses looks at the processes that a peer hears at our address: two, if another host has
-// it as well. The one that started first comes first.
-func (g *Gossip) compareProcesses(hears []process, now time.Time) {
-	if len(hears) > 1 && hears[0].id != g.heartbeats.process {
-		g.yield(now)
-	}
-}
-
 // yield records evidence that this node's address belongs to another host.
 func (g *Gossip) yield(now time.Time) {
 	g.claim.mu.Lock()
