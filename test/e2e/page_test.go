@@ -50,7 +50,7 @@ func TestPage(t *testing.T) {
 	b.Run(t, "location.hash = 'web'")
 	b.Shows(t, "server-01 dead server-02 dead server-03 active", "If server-03 died now, no host could take over, as far as this host knows.")
 	// It cannot know whether the others serve on.
-	b.Shows(t, "it is not known whether any host served web")
+	b.Shows(t, "web may have been down for up to ")
 	one.startWeb(t)
 	l.heal(t)
 	b.Press(t, "2")
