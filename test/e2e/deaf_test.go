@@ -10,7 +10,7 @@ import (
 )
 
 // TestDeafMachine: the switch passes nothing to one host, and all that it sends. As a standby it does not keep clients from the
-// active host: it takes over only without a proof of its fault. As the active host it is replaced.
+// active host: it takes over only without a gateway that proves its fault. As the active host it is replaced.
 func TestDeafMachine(t *testing.T) {
 	parallel(t)
 	for name, hosts := range map[string]int{"three hosts": 3, "two hosts and a gateway": 2, "two hosts": 2} {
@@ -18,10 +18,12 @@ func TestDeafMachine(t *testing.T) {
 			parallel(t)
 			l, all := vipLab(t, hosts, "web", "check: tcp_check "+vipPort, "")
 			one, two := all[0], all[1]
-			hasProof := name != "two hosts"
+			hasGateway := strings.HasSuffix(name, "gateway")
+			knows := hasGateway || hosts > 2
 			for _, h := range all {
-				if hosts == 2 && hasProof {
+				if hasGateway {
 					run(t, "ip", "-n", h.ns, "route", "add", "default", "via", "10.0.0.2")
+					ask(t.Context(), h.ns, "10.0.0.2:1") // only a gateway that has answered counts
 				}
 				h.startWeb(t)
 				h.startDaemon(t)
@@ -32,7 +34,7 @@ func TestDeafMachine(t *testing.T) {
 
 			before := one.mark()
 			hears := l.deafen(t, two)
-			two.waitLog(t, mark{}, map[bool]string{true: `"no packet arrives`, false: "virtual IP added"}[hasProof], settle)
+			two.waitLog(t, mark{}, map[bool]string{true: `"no packet arrives`, false: "virtual IP added"}[knows], settle)
 			time.Sleep(6 * time.Second) // its takeover, or its announcements
 			c.wantAnswer(t, "the standby is deaf", one, 400*time.Millisecond)
 			hears()
@@ -41,11 +43,11 @@ func TestDeafMachine(t *testing.T) {
 				t.Error("the active host has yielded to a deaf one")
 			}
 			c.wantAnswer(t, "the standby hears again", one, 500*time.Millisecond)
-			if !hasProof {
+			if !knows {
 				return
 			}
-			if two.logged(mark{}, "virtual IP added") >= 0 {
-				t.Error("a host that knows that it is deaf has taken over")
+			if hasGateway && two.logged(mark{}, "virtual IP added") >= 0 {
+				t.Error("a host that is deaf even to its gateway has taken over")
 			}
 
 			hears = l.deafen(t, one)
