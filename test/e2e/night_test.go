@@ -267,7 +267,7 @@ func TestNight(t *testing.T) {
 }
 
 // morning is what all hosts know of the whole night.
-const morning = "web was down for  …   Cause: the health check on server-01 failed: tcp_match 8080 …   Cause: the daemon on server-01 hung or was killed, or the host lost power. … " +
+const morning = "web was down for  …   Cause: the health check on server-01 failed: tcp_match 8080 …   Cause: the daemon on server-01 hung or was killed. … " +
 	"It can recur until you know what ended server-01. … alias.web.check was changed on server-01, and then the health check there failed: … 127.0.0.1:8088"
 
 // pastEvent matches a line of "What happened", which was true at its time.
