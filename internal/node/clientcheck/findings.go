@@ -44,7 +44,7 @@ func (s *series) begin(now time.Time) {
 func (s *series) pass(began time.Time) {
 	later := slices.DeleteFunc(slices.Clone(s.unpassed), func(t time.Time) bool { return !t.After(began) })
 	hasOvertaken := len(s.unpassed) == availability.ConfirmingFailures && s.unpassed[len(s.unpassed)-1].Before(began)
-	if hasOvertaken && (s.found.state == availability.Up || s.latest.IsZero()) {
+	if hasOvertaken && s.found.state != availability.Down && s.glitches.Count(began) < erratic {
 		s.hung = finding{state: availability.Down, since: s.unpassed[0], until: began, active: s.id.active, failure: "no answer"}
 		s.found.since = began
 	}

@@ -26,6 +26,9 @@ func (t *Tester) testSilentHosts(ctx context.Context, testing *sync.WaitGroup, n
 		case s.unpolled.After(now):
 		case !s.unpolled.IsZero() && t.isSilent(alias, s) && t.state.ProvenCheck(alias) == c.fingerprint:
 			s.unpolled = now.Add(testInterval)
+			if s.found.state == availability.Up && now.Sub(s.found.until) > pollsMissed { // the next result can take long
+				s.found.state = availability.Unknown
+			}
 			s.begin(now)
 			testing.Go(func() { t.testSilentHost(ctx, c, s, now) })
 		default:

@@ -64,7 +64,7 @@ func TestResultsInSilence(t *testing.T) {
 		"passes fails passes":               "up 1.5, unknown 3.5",
 		"passes fails fails passes":         "up 1.5, down 2.5, up 4.5, unknown 4.5",
 		"fails fails overtaken fails fails": "down 1.5, unknown 5.5",
-		"passes hangs hangs passes":         "up 1.5, down 2.5, up 4.5, unknown 4.5",
+		"passes hangs hangs passes":         "up 1.5, unknown 1.5, down 2.5, up 4.5, unknown 4.5",
 		"fails unknown fails":               "",
 		"fails fails unknown unknown":       "down 1.5, unknown 2.5",
 	} {
