@@ -26,7 +26,7 @@ const (
 // failures are the causes that can begin an outage. Of two signs of one fault, the earlier one in this list says more.
 var failures = []Code{
 	HostRemoved, AliasRemoved, Moved, Drained, Stopped, PowerLost, Crashed, Stalled, LinkDown,
-	ServerCrashed, ServerShutDown, Silent, Unheard, NotChosen, CheckFailed, Diverted, Excluded, LeaseLost,
+	ServerCrashed, ServerShutDown, Silent, Unheard, LeaseLost, NotChosen, CheckFailed, Diverted, Excluded,
 	Preempted, LowerRank, Yielded, HookFailed, CloudDeclined, TakeoverFailed, Dying, Withheld, Unserved, PartlyServed,
 }
 
