@@ -20,6 +20,8 @@ func TestWhyWithoutDaemon(t *testing.T) {
 	for name, text := range map[string]string{
 		file: fmt.Sprintf("auth-key: 0123456789abcdef\nhost: 10.0.0.133\nworking-dir: %s\n", dir),
 		path: `{"time":"2026-03-01T03:12:05Z","event":"unhealthy","alias":"mysql","error":"connection refused"}` + "\n",
+		filepath.Join(filepath.Dir(path), "outages.jsonl"): `{"format":1,"outage":{"kind":"service","name":"web","from":"2026-03-01T04:00:00Z","to":"2026-03-01T04:00:07Z",` +
+			`"lane":[{"saw":"down","from":"2026-03-01T04:00:00Z","to":"2026-03-01T04:00:07Z"}],"causes":[{"saw":{"code":"unknown"}}]}}` + "\n",
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -38,6 +40,10 @@ func TestWhyWithoutDaemon(t *testing.T) {
 	status, out, messages = runHere("-S", filepath.Join(dir, "none"), "--why", "mysql", "--at", "2026-03-01T03:12:05Z")
 	if status != 0 || !strings.Contains(out, "unhealthy: connection refused") {
 		t.Errorf("%d %s%s", status, out, messages)
+	}
+	status, out, messages = runHere("-S", filepath.Join(dir, "none"), "--why", "web", "--since", "2026-03-01")
+	if status != 0 || !strings.Contains(out, "web was down for 7.0 s") {
+		t.Errorf("a stored outage: %d %s%s", status, out, messages)
 	}
 	os.Remove(path)
 	status, _, messages = runHere("-S", filepath.Join(dir, "none"), "--why", "mysql")

@@ -79,7 +79,7 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 		c.groups[in].ctx, c.groups[in].stop = context.WithCancel(context.WithoutCancel(ctx))
 	}
 	c.state.Begin() // clients do not wait for the disk
-	c.journal.Add(journal.Entry{Event: journal.Started, Why: c.version, Signs: true, Records: true, Resumed: c.duties.Resumed()})
+	c.journal.Add(journal.Entry{Event: journal.Started, Why: c.version, Self: c.View().Self(), Signs: true, Records: true, Resumed: c.duties.Resumed()})
 	c.leases.Begin(c.groups[serves].ctx, c.state.IsWritten())
 	for _, p := range append(c.parts, part{in: serves, run: serve}) {
 		if p.run != nil {

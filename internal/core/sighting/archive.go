@@ -31,18 +31,26 @@ type Record struct {
 	isOfEarlierBoot bool
 }
 
-// Cover says for which time a subject was judged. In that time, it was up unless an outage says otherwise.
+// Cover says for which time a subject was judged:
+//
+//	From       Cut               Heard[b]         To = Heard[a]     Seen
+//	|----------|-----------------|----------------|-----------------|
+//	 records,   records, and up between them       Open, which is
+//	 else                         b was away: its  judged again
+//	 unknown                      log can refine   each time
 type Cover struct {
 	availability.Subject
-	// From is when it was first seen. Its outages are stored until To, and Open has those from then until Seen.
 	From time.Time `json:"from"`
 	To   time.Time `json:"to"`
 	Seen time.Time `json:"seen"`
 	Open []Outage  `json:"open,omitempty"`
-	// Cut is the time before which records can be missing. There, a time without one is unknown.
+	// Cut is zero unless records were dropped for room, or left out of a copy.
 	Cut time.Time `json:"cut,omitzero"`
-	// Heard has the hosts that have the subject, and until when their logs were read.
+	// Heard has the hosts that have the subject, and until when their logs were read. The time is zero
+	// for a member that has been away since the first judgement: it may have the subject, also before From.
 	Heard map[netip.Addr]time.Time `json:"heard,omitempty"`
+	// Ended reports that no host has had the subject since To.
+	Ended bool `json:"ended,omitempty"`
 
 	isOfEarlierBoot bool
 }
@@ -127,7 +135,7 @@ func (a *Archive) store(o Outage) {
 func (a *Archive) cover(c Cover, hasNewRecords bool) {
 	f := a.of(c.Subject)
 	isSameHour := func(t, u time.Time) bool { return t.Truncate(time.Hour).Equal(u.Truncate(time.Hour)) }
-	isSame := isSameHour(c.Seen, f.Seen) && c.From.Equal(f.From) && len(c.Open) == len(f.Open) && maps.EqualFunc(c.Heard, f.Heard, isSameHour)
+	isSame := isSameHour(c.Seen, f.Seen) && c.From.Equal(f.From) && c.Ended == f.Ended && len(c.Open) == len(f.Open) && maps.EqualFunc(c.Heard, f.Heard, isSameHour)
 	c.isOfEarlierBoot = false
 	if f.Cover = c; hasNewRecords || !isSame {
 		a.news = append(a.news, Item{Cover: &c})
@@ -253,7 +261,7 @@ func (c Cover) with(other Cover) (joined Cover, isChanged bool) {
 		joined.Cut = known
 	}
 	joined.To, joined.Seen, joined.Open = other.To, other.Seen, other.Open
-	joined.Heard = other.Heard
+	joined.Heard, joined.Ended = other.Heard, other.Ended
 	for host, until := range c.Heard {
 		if theirs, has := other.Heard[host]; !has || until.Before(c.To) && until.Before(theirs) { // it is still to be heard here
 			joined.Heard[host] = until

@@ -146,3 +146,97 @@ func TestLongOutageIsOneRecord(t *testing.T) {
 		}
 	}
 }
+
+var (
+	servesIt = Claim{State: availability.Up, Weight: FirstHand}
+	failsIt  = Claim{State: availability.Down, Weight: FirstHand}
+)
+
+// logAt returns the log of a host that has always run, with its views of web until a minute.
+func logAt(host netip.Addr, minute int, views ...Sighting[Claim]) Log {
+	now := inMinute(minute)
+	sights := Sights{Subject: availability.OfService("web"), Views: Track[Claim](views).Between(firstDay, now)}
+	return Log{Host: host, Watch: Track[Company]{{From: firstDay, To: now}}, Subjects: []Sights{sights}}
+}
+
+func during(c Claim, from, to int) Sighting[Claim] {
+	return Sighting[Claim]{c, inMinute(from), inMinute(to)}
+}
+
+// round files what a keeper gets of some logs, and returns the course of web.
+func round(a *Archive, minute int, absent []netip.Addr, logs ...Log) Course {
+	e, hosts := Evidence{Now: inMinute(minute), Absent: absent}, []netip.Addr{}
+	for _, l := range logs {
+		hosts = append(hosts, l.Host)
+	}
+	for _, l := range logs {
+		e.Logs = append(e.Logs, l.Extract(Extract{Window: a.Window(hosts), Since: e.Now}))
+	}
+	a.File(e)
+	return a.Past(e, time.Time{}).Subjects[0]
+}
+
+// All daemons were stopped for an upgrade. The host that starts later adds its past to that of the first.
+func TestLateHostBringsItsPast(t *testing.T) {
+	late := netip.MustParseAddr("10.0.0.2")
+	for name, early := range map[string][]Sighting[Claim]{
+		"the first host has served before": {during(servesIt, 0, 60), during(servesIt, 3000, 4000)},
+		"it has never served":              {during(servesIt, 3000, 4000)},
+	} {
+		var first, second Archive
+		round(&first, 3001, []netip.Addr{late}, logAt(keeper, 3001, early...))
+		second.Adopt(first.Copy(Lack{}), 0, inMinute(3002))
+		for _, a := range []*Archive{&first, &second} {
+			own := logAt(late, 3002, during(servesIt, 60, 500), during(failsIt, 500, 510), during(servesIt, 510, 2990))
+			got := round(a, 3002, nil, logAt(keeper, 3002, early...), own).Outages
+			if len(got) != 2 || got[0].Time(availability.Down) != 10*time.Minute || got[1].Time(availability.Unknown) != 10*time.Minute {
+				t.Errorf("%s: %+v", name, got)
+			}
+			if a.Window([]netip.Addr{keeper, late}).Before(inMinute(3000)) {
+				t.Errorf("%s: it still needs old logs", name)
+			}
+		}
+	}
+}
+
+// The time in which no host had a service is neither an outage nor up.
+func TestServiceThatReturns(t *testing.T) {
+	var a Archive
+	var c Course
+	for _, minute := range []int{5, 11, 6001, 6020} {
+		c = round(&a, minute, nil, logAt(keeper, minute, during(servesIt, 0, 10), during(failsIt, 6000, 6005), during(servesIt, 6005, 7000)))
+	}
+	before, _ := c.Lane.At(inMinute(5))
+	between, _ := c.Lane.At(inMinute(100))
+	if len(c.Outages) != 1 || !c.Outages[0].From.Equal(inMinute(6000)) || before != availability.Up || between != availability.Unknown {
+		t.Errorf("%+v", c)
+	}
+}
+
+func TestLongHarmAfterFlapsIsKept(t *testing.T) {
+	o := recordOf("web", 1, CheckFailed)
+	for range 70 {
+		o = o.prolonged(availability.Degraded, o.To.Add(5*time.Second)).prolonged(availability.Down, o.To.Add(10*time.Second))
+	}
+	o = o.prolonged(availability.Down, o.To.Add(3*time.Hour))
+	o, _ = o.prolonged(availability.Unknown, o.To.Add(time.Second)).checked(0)
+	if n := len(o.Lane); n > maxPieces || o.Time(availability.Down) < 3*time.Hour || o.Lane[n-1].Saw != availability.Unknown {
+		t.Errorf("%v", o.Lane)
+	}
+}
+
+// Calm subjects leave their room in a log to the one that needs it.
+func TestExtractCutsOnlyTheLongestTracks(t *testing.T) {
+	for sightings, want := range map[int]int{200: 200, 2 * maxSightings: maxSightings - 199} {
+		l := Log{Subjects: make([]Sights, 200)}
+		for i := range l.Subjects {
+			l.Subjects[i].Views.Note(servesIt, firstDay, inMinute(1))
+		}
+		for i := range sightings {
+			l.Subjects[0].Views.Note([]Claim{servesIt, failsIt}[i%2], inMinute(i), inMinute(i+1))
+		}
+		if part := l.Extract(Extract{}); len(part.Subjects) != 200 || len(part.Subjects[0].Views) != want {
+			t.Errorf("%d of %d sightings, want %d", len(part.Subjects[0].Views), sightings, want)
+		}
+	}
+}

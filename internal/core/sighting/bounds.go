@@ -141,10 +141,7 @@ func checkedCauses(all []Sighting[Cause], shift time.Duration) []Sighting[Cause]
 // checked returns a copy of an outage at other times and of a bounded size, and reports whether it makes sense.
 func (o Outage) checked(shift time.Duration) (_ Outage, ok bool) {
 	o.From, o.To = shifted(o.From, shift), shifted(o.To, shift)
-	o.Lane, o.Witnesses = o.Lane.shifted(shift).Between(o.From, o.To), atMost(o.Witnesses, maxHosts)
-	if len(o.Lane) > maxPieces { // it has changed too often to say when
-		o.Lane.Note(availability.Degraded, o.Lane[maxPieces-1].From, o.To)
-	}
+	o.Lane, o.Witnesses = coarse(o.Lane.shifted(shift).Between(o.From, o.To)), atMost(o.Witnesses, maxHosts)
 	o.Causes = checkedCauses(atMost(o.Causes, maxCauses), shift)
 	for i := range o.Causes {
 		o.Causes[i].Saw.Subject, o.Causes[i].Saw.Shared = availability.Subject{}, nil
@@ -152,11 +149,26 @@ func (o Outage) checked(shift time.Duration) (_ Outage, ok bool) {
 	return o, isValid(o.Subject) && !o.From.IsZero() && len(o.Lane) > 0 && len(o.Causes) > 0
 }
 
+// coarse returns a lane of [maxPieces] at most. Its longest pieces and its last one stay, and the flaps between them are degraded.
+func coarse(lane Lane) (short Lane) {
+	if len(lane) <= maxPieces {
+		return lane
+	}
+	longestFirst := slices.SortedStableFunc(slices.Values(lane), func(s, t Sighting[availability.State]) int { return cmp.Compare(t.Length(), s.Length()) })
+	for i, s := range lane {
+		if i < len(lane)-1 && !slices.Contains(longestFirst[:maxPieces/2-1], s) {
+			s.Saw = availability.Degraded
+		}
+		short.Note(s.Saw, s.From, s.To)
+	}
+	return short
+}
+
 // checked returns a copy of a cover at other times, and reports whether it makes sense now.
 func (c Cover) checked(shift time.Duration, now time.Time) (_ Cover, ok bool) {
 	copied := Cover{
 		Subject: c.Subject, From: shifted(c.From, shift), To: shifted(c.To, shift), Seen: shifted(c.Seen, shift), Cut: shifted(c.Cut, shift),
-		Heard: map[netip.Addr]time.Time{},
+		Heard: map[netip.Addr]time.Time{}, Ended: c.Ended,
 	}
 	for _, o := range atMost(c.Open, maxOpen) {
 		if o, ok := o.checked(shift); ok && o.Subject == c.Subject && !o.To.After(copied.Seen) {
@@ -164,7 +176,10 @@ func (c Cover) checked(shift time.Duration, now time.Time) (_ Cover, ok bool) {
 		}
 	}
 	for host, until := range c.Heard {
-		copied.Heard[host] = latest(copied.From, earliest(shifted(until, shift), copied.To))
+		if !until.IsZero() {
+			until = latest(copied.From, earliest(shifted(until, shift), copied.To))
+		}
+		copied.Heard[host] = until
 	}
 	isInOrder := slices.IsSortedFunc([]time.Time{copied.From, copied.To, copied.Seen, now.Add(moment)}, time.Time.Compare)
 	return copied, isInOrder && isValid(c.Subject) && !c.From.IsZero() && !copied.Cut.After(copied.Seen) && len(c.Heard) <= maxHosts
@@ -207,11 +222,15 @@ func (l Log) Extract(x Extract) Log {
 		}
 		return 0
 	}
-	part := Log{Host: l.Host, Watch: extract(l.Watch, x, olderSightings, maxSightings)}
+	part := Log{Host: l.Host, Watch: extract(l.Watch, x, olderSightings).Last(maxSightings)}
+	var subjects []*Sights
 	for _, s := range l.Subjects {
-		most := maxSightings/len(l.Subjects) + 1
-		if s = (Sights{s.Subject, extract(s.Views, x, older(s.Subject), most), extract(s.Tests, x, 0, most)}); len(s.Views)+len(s.Tests) > 0 {
-			part.Subjects = append(part.Subjects, s)
+		subjects = append(subjects, &Sights{s.Subject, extract(s.Views, x, older(s.Subject)), extract(s.Tests, x, 0)})
+	}
+	Shorten(subjects)
+	for _, s := range subjects {
+		if len(s.Views)+len(s.Tests) > 0 {
+			part.Subjects = append(part.Subjects, *s)
 		}
 	}
 	taken := map[availability.Subject]int{}
@@ -229,8 +248,31 @@ func (l Log) Extract(x Extract) Log {
 	return part
 }
 
-func extract[T comparable](t Track[T], x Extract, older, most int) Track[T] {
+func extract[T comparable](t Track[T], x Extract, older int) Track[T] {
 	first := t.firstEndingAfter(x.Window)
-	first = max(first-older, min(first, t.firstEndingAfter(x.Since)))
-	return t[max(first, len(t)-most):]
+	return t[max(first-older, min(first, t.firstEndingAfter(x.Since))):]
+}
+
+// Shorten drops the oldest sightings of the longest tracks, if the subjects have more than a log can carry.
+func Shorten(subjects []*Sights) {
+	var views, tests []int
+	for _, s := range subjects {
+		views, tests = append(views, len(s.Views)), append(tests, len(s.Tests))
+	}
+	mostViews, mostTests := Share(views, maxSightings), Share(tests, maxSightings)
+	for _, s := range subjects {
+		s.Views, s.Tests = s.Views.Last(mostViews), s.Tests.Last(mostTests)
+	}
+}
+
+// Share returns to which length the longest lists have to be cut, so that all fit a room. It is at least 1.
+func Share(lengths []int, room int) int {
+	left := room
+	for i, n := range slices.Sorted(slices.Values(lengths)) {
+		if share := left / (len(lengths) - i); n > share {
+			return max(1, share)
+		}
+		left -= n
+	}
+	return room
 }

@@ -25,7 +25,11 @@ const (
 func (a *Archive) Window(hosts []netip.Addr) (since time.Time) {
 	for _, f := range a.files {
 		for host, until := range f.Heard {
-			if (since.IsZero() || until.Before(since)) && slices.Contains(hosts, host) {
+			switch {
+			case !slices.Contains(hosts, host):
+			case until.IsZero():
+				return until
+			case since.IsZero() || until.Before(since):
 				since = until
 			}
 		}
@@ -66,16 +70,32 @@ func (a *Archive) judge(f *File, e Evidence) {
 		}
 	}
 	first, last, holders := e.viewsOf(f.Subject, settled)
+	c.Ended = len(holders) == 0 && !c.From.IsZero() && !e.awaits(c) && (c.Ended || e.allWatchSince(settled))
 	if last.IsZero() || !last.After(c.To) {
-		if c = e.presume(c); !c.Seen.Equal(f.Seen) || len(c.Heard) != len(f.Heard) {
+		if c = e.presume(c); !c.Seen.Equal(f.Seen) || len(c.Heard) != len(f.Heard) || c.Ended != f.Ended {
 			a.cover(c, true)
 		}
 		return
 	}
-	if c.From.IsZero() {
-		c.From, c.To = first, first
-	}
 	hasNew := a.refine(f, e)
+	switch {
+	case c.From.IsZero():
+		c.From, c.To = first, first
+		for _, host := range e.Absent {
+			if f.Kind == availability.Service {
+				c.Heard[host] = time.Time{}
+			}
+		}
+	case first.Before(c.From.Add(-moment)) && e.hasNewcomer(f.Cover):
+		a.storeEarlier(f, e, first)
+		c.From, hasNew = first, true
+	}
+	if back := e.returnOf(f.Subject, c.To); f.Ended && back.After(c.To) {
+		gap := Outage{Subject: f.Subject, From: c.To, To: c.To, Unpublished: true}
+		gap.Causes = []Sighting[Cause]{{Saw: Cause{Code: AliasRemoved}, From: c.To, To: back}}
+		a.store(gap.prolonged(availability.Unknown, back))
+		c.To, hasNew = back, true
+	}
 	begin := f.beginning(e, c.To)
 	if !e.awaits(c) {
 		e.Now = earliest(e.Now, last) // it ends when the last host has given it up
@@ -83,9 +103,7 @@ func (a *Archive) judge(f *File, e Evidence) {
 	c.Seen, c.Open = e.Now, nil
 	until := latest(c.To, earliest(settled, e.Now))
 	for _, o := range e.Outages(f.Subject, begin) {
-		o.Witnesses = e.witnessesOf(o)
-		o, _ = o.checked(0)
-		if o.To.After(settled) && settled.Sub(o.From) > longest {
+		if o = e.signed(o); o.To.After(settled) && settled.Sub(o.From) > longest {
 			a.store(f.continued(o.between(o.From, settled)))
 			o, hasNew = o.between(settled, o.To), true
 		}
@@ -119,6 +137,44 @@ func (e Evidence) viewsOf(subject availability.Subject, after time.Time) (first,
 		}
 	}
 	return first, last, holders
+}
+
+// returnOf returns since when a log has had a subject after a time; zero: none has.
+func (e Evidence) returnOf(subject availability.Subject, after time.Time) (back time.Time) {
+	for _, l := range e.Logs {
+		if views := l.Of(subject).Views.Since(after.Add(moment)); len(views) > 0 && (back.IsZero() || views[0].From.Before(back)) {
+			back = views[0].From
+		}
+	}
+	return back
+}
+
+// allWatchSince reports whether each host has run since a time. One that has just started has not looked at its subjects yet.
+func (e Evidence) allWatchSince(since time.Time) bool {
+	return !slices.ContainsFunc(e.Logs, func(l Log) bool { return len(l.Watch) == 0 || l.Watch[len(l.Watch)-1].From.After(since) })
+}
+
+// hasNewcomer reports whether a member that a cover has never heard has sent its log.
+func (e Evidence) hasNewcomer(c Cover) bool {
+	return slices.ContainsFunc(e.Logs, func(l Log) bool {
+		until, isWanted := c.Heard[l.Host]
+		return isWanted && until.IsZero()
+	})
+}
+
+// storeEarlier stores the outages between a time and the beginning of a file.
+func (a *Archive) storeEarlier(f *File, e Evidence, first time.Time) {
+	e.Now = f.From
+	for _, o := range e.Outages(f.Subject, first) {
+		a.store(e.signed(o))
+	}
+}
+
+// signed returns an outage as it is stored: with its witnesses, and of a bounded size.
+func (e Evidence) signed(o Outage) Outage {
+	o.Witnesses = e.witnessesOf(o)
+	o, _ = o.checked(0)
+	return o
 }
 
 // awaits reports whether a member that has the subject has sent no log.
@@ -158,7 +214,7 @@ func (f *File) beginning(e Evidence, end time.Time) time.Time {
 
 // continued returns an outage together with its stored first part, if it has one.
 func (f *File) continued(o Outage) Outage {
-	if before := f.between(o.From.Add(-time.Millisecond), o.From); len(before) > 0 {
+	if before := f.between(o.From.Add(-time.Millisecond), o.From); len(before) > 0 && !before[0].Unpublished {
 		o, _ = before[0].followedBy(o).checked(0)
 	}
 	return o
@@ -181,7 +237,7 @@ func (a *Archive) refine(f *File, e Evidence) (isChanged bool) {
 	since = latest(since.Add(-margin), latest(f.From, f.Cut))
 	old := File{Records: slices.Clone(f.Records)}
 	f.Records = slices.DeleteFunc(f.Records, func(r Record) bool {
-		if r.From.Before(since) {
+		if r.From.Before(since) || r.Unpublished {
 			return false
 		}
 		now := e.witnessesOf(r.Outage)
@@ -195,9 +251,7 @@ func (a *Archive) refine(f *File, e Evidence) (isChanged bool) {
 		}
 		isNew := o.From.After(othersKnow) && !o.To.After(f.To)
 		if isNew || len(old.between(o.From, o.To)) > 0 {
-			o.Witnesses = e.witnessesOf(o)
-			o, _ = o.between(o.From, f.To).checked(0)
-			a.store(o)
+			a.store(e.signed(o.between(o.From, f.To)))
 			isChanged = true
 		}
 	}

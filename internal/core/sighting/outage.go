@@ -18,6 +18,8 @@ type Outage struct {
 	Lasts  bool              `json:"lasts,omitempty"`
 	Lane   Lane              `json:"lane"`
 	Causes []Sighting[Cause] `json:"causes,omitempty"` // the oldest first
+	// Unpublished reports that it is no outage, but the time between the removal of a service and its return.
+	Unpublished bool `json:"unpublished,omitempty"`
 	// Witnesses are the hosts that had the subject then, and whose logs it was made from.
 	Witnesses []netip.Addr `json:"witnesses,omitempty"`
 }

@@ -25,13 +25,6 @@ type Course struct {
 	Outages []Outage // the oldest first
 }
 
-// Past returns what the logs have of the time since another.
-func (e Evidence) Past(since time.Time) Past {
-	var a Archive
-	a.File(e)
-	return a.Past(e, since)
-}
-
 // Past returns what is known since a time. Call [Archive.File] with the same evidence first.
 func (a *Archive) Past(e Evidence, since time.Time) Past {
 	p := Past{Since: since, Now: e.Now, Causes: e.Causes(since)}
@@ -58,7 +51,7 @@ func (f *File) course(e Evidence, since time.Time) Course {
 		}
 	}
 	for _, o := range open {
-		if n := len(all); n > 0 && !o.From.After(all[n-1].To) {
+		if n := len(all); n > 0 && !o.From.After(all[n-1].To) && !all[n-1].Unpublished {
 			all[n-1] = all[n-1].followedBy(o)
 		} else {
 			all = append(all, o)
@@ -70,7 +63,7 @@ func (f *File) course(e Evidence, since time.Time) Course {
 		c.Lane.Note(availability.Unknown, from, earliest(known, to))
 		c.Lane.Note(availability.Up, latest(known, from), to)
 	}
-	at := f.From
+	at, returned := f.From, time.Time{}
 	if len(all) > 0 && all[0].isFirstStart(f.From, e.Now) {
 		at, all = all[0].To, all[1:]
 	}
@@ -82,7 +75,9 @@ func (f *File) course(e Evidence, since time.Time) Course {
 			c.Lane.Note(s.Saw, s.From, s.To)
 		}
 		at, o.Lasts = o.To, !o.To.Before(e.Now)
-		if o = o.between(since, e.Now); len(o.Lane) > 0 {
+		if o.Unpublished {
+			returned = o.To
+		} else if o = o.between(since, e.Now); len(o.Lane) > 0 && !o.isFirstStart(returned, e.Now) {
 			c.Outages = append(c.Outages, o)
 		}
 	}

@@ -88,6 +88,10 @@ func (t Track[T]) Between(from, to time.Time) Track[T] {
 	return part
 }
 
+// Since returns the sightings that end after a time, and Last the latest n. Neither makes a copy.
+func (t Track[T]) Since(when time.Time) Track[T] { return t[t.firstEndingAfter(when):] }
+func (t Track[T]) Last(n int) Track[T]           { return t[max(0, len(t)-n):] }
+
 func (t Track[T]) firstEndingAfter(when time.Time) int {
 	return sort.Search(len(t), func(i int) bool { return t[i].To.After(when) })
 }

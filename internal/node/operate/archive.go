@@ -25,6 +25,8 @@ const (
 	announceAfter = sighting.Settling + time.Second/2
 	// keeperRest is the least time between two rounds of a keeper.
 	keeperRest = 5 * time.Second
+	// upgradeRest is that time while hosts of 0.11 answer: each sends its whole journal, the same way as heartbeats.
+	upgradeRest = 10 * time.Minute
 	// maxCopies bounds the replies that one host's outages take.
 	maxCopies = 64
 )
@@ -54,7 +56,7 @@ func aheadOf(sent time.Time) time.Duration { return time.Since(sent) - callTimeo
 
 func (c *Commands) handleSightings(_ context.Context, _ netip.Addr, args sightingsArgs) *sightingsReply {
 	now, x := time.Now(), args.Shifted(aheadOf(args.Now))
-	return &sightingsReply{now, c.sightings.Read(c.Journal, c.View().Self(), now).Extract(x)}
+	return &sightingsReply{now, c.sightings.Read(c.Journal, c.View().Self(), x, now)}
 }
 
 func (c *Commands) handleOutages(_ context.Context, _ netip.Addr, args outagesArgs) outagesReply {
@@ -96,9 +98,14 @@ func (c *Commands) KeepOutages(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+		c.metEarlier.Store(false)
 		c.recall(ctx, c.nodes(roster.Service{}), "", time.Now())
+		rest := keeperRest
+		if c.metEarlier.Load() {
+			rest = upgradeRest
+		}
 		select {
-		case <-time.After(keeperRest):
+		case <-time.After(rest):
 		case <-ctx.Done():
 			return nil
 		}
@@ -156,6 +163,7 @@ func (c *Commands) askLog(ctx context.Context, n *why.Node, x sighting.Extract) 
 	if reply != nil {
 		return reply.Log.Checked(n.Address, ahead(reply.Now, begin))
 	}
+	c.metEarlier.Store(true)
 	earlier := why.Node{Address: n.Address}
 	c.ask(ctx, &earlier, pastRequest, "")
 	n.Missing = earlier.Missing

@@ -102,7 +102,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	if lasting := c.lasting.Load(); lasting != nil {
 		r.Lasting = (*lasting)[:min(len(*lasting), maxHarms)]
 	}
-	r.Lately = c.lately.Log(c.Journal, c.View().Self(), time.Now(), maxProblems)
+	r.Lately = c.sightings.Lately(c.Journal, c.View().Self(), time.Now(), maxProblems)
 	if r.Hearing = c.hearing(); c.Listeners != nil {
 		r.Listeners = c.Listeners()
 	}

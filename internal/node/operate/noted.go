@@ -1,8 +1,6 @@
 package operate
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -11,7 +9,7 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// This file records changes of problems and states in the journal. Replies to requests also get the ends that are not recorded yet.
+// This file records changes of problems and states in the journal.
 
 // noted is what the latest looks have found. mu guards it.
 type noted struct {
@@ -49,20 +47,4 @@ func (c *Commands) wasAlone() bool {
 	c.noted.mu.Lock()
 	defer c.noted.mu.Unlock()
 	return c.noted.states.IsAlone()
-}
-
-// past returns the journal about an alias, or about all (""), followed by the problems and outages that have ended
-// since they were last recorded. It does not store these ends, so a request never changes the journal.
-func (c *Commands) past(alias string) []journal.Entry {
-	entries := c.Journal.Past(alias, maxPast) // first, so that no end is there twice
-	n := &c.noted
-	n.mu.Lock()
-	troubles, states := maps.Clone(n.troubles), n.states
-	n.mu.Unlock()
-	if !troubles.AreOpen() && len(states.Lasting()) == 0 {
-		return entries
-	}
-	look := c.look(time.Now())
-	recoveries := slices.DeleteFunc(states.Update(look), func(e journal.Entry) bool { return e.Status != availability.Up.String() })
-	return append(entries, journal.Unwritten(alias, append(recoveries, troubles.Ends(look.Problems, look.Time)...))...)
 }

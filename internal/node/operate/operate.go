@@ -74,13 +74,14 @@ type Options struct {
 // Commands carries out the commands of operators.
 type Commands struct {
 	Options
-	nonces     nonces
-	others     factsCache
-	late       lateFacts
-	journals   journals
-	sightings  journal.Follower
-	noted      noted
-	lately     journal.Lately
+	nonces    nonces
+	others    factsCache
+	late      lateFacts
+	journals  journals
+	sightings journal.Follower
+	noted     noted
+	// metEarlier reports that a host of 0.11 has sent its journal for a log.
+	metEarlier atomic.Bool
 	writes     machine.Writes
 	names      namesakes
 	detached   detachedOrders

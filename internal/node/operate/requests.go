@@ -67,7 +67,7 @@ func (c *Commands) HandleRequests() {
 		return c.report(alias)
 	})
 	pastRequest.Handle(c.Peers, func(_ context.Context, _ netip.Addr, alias string) why.Report {
-		return why.Report{Now: time.Now(), Journal: c.past(alias)}
+		return why.Report{Now: time.Now(), Journal: c.Journal.Past(alias, maxPast)}
 	})
 	newsRequest.Handle(c.Peers, c.handleNews)
 	sightingsRequest.Handle(c.Peers, c.handleSightings)

@@ -28,7 +28,7 @@ func (c *Commands) report(alias string) why.Report {
 		r.Links = machine.LinkAddresses()
 	}
 	c.Duties.Report(alias, &r)
-	r.Awaits, r.Journal = c.Leases.Awaits(alias), c.past(alias)
+	r.Awaits, r.Journal = c.Leases.Awaits(alias), c.Journal.Past(alias, maxPast)
 	return r
 }
 
@@ -53,8 +53,8 @@ func (c *Commands) explain(ctx context.Context, name string) why.Answer {
 	}
 	c.others.forget() // the problems should be as new as the reports
 	facts.Nodes = c.collect(ctx, name, whyRequest)
+	facts.Past = c.recall(ctx, facts.Nodes, name, time.Time{})
 	facts.Assessment, facts.Now = c.Assess(ctx), time.Now()
-	facts.Past = why.Witnessed(facts.Nodes, time.Time{}, facts.Now)
 	return why.Explain(facts)
 }
 

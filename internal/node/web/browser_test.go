@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -54,7 +55,7 @@ func (s *scene) Chronicle(context.Context) why.Chronicle {
 	if s.chronicle != nil {
 		return *s.chronicle
 	}
-	return why.Chart(why.Inquiry{Past: why.Witnessed(s.journals, time.Time{}, time.Now()), Nodes: s.journals, Services: roster.Services(s.View(), nil)})
+	return why.Chart(why.Inquiry{Past: why.Witnessed(new(sighting.Archive), s.journals, time.Time{}, time.Now()), Nodes: s.journals, Services: roster.Services(s.View(), nil)})
 }
 
 func (s *scene) Why(ctx context.Context, alias string) (why.Answer, error) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
 )
@@ -41,7 +42,7 @@ func (b tab) uptimeFollowsBar(t *testing.T) {
 		{Time: begin, Event: journal.Started, Records: true},
 		stateOfWWW(begin, "up"), stateOfWWW(made.Add(-31*time.Second), "down"), stateOfWWW(made.Add(-time.Second), "up"),
 	}}}}
-	s.chronicle = new(why.Chart(why.Inquiry{Past: why.Witnessed(nodes, time.Time{}, made), Nodes: nodes}))
+	s.chronicle = new(why.Chart(why.Inquiry{Past: why.Witnessed(new(sighting.Archive), nodes, time.Time{}, made), Nodes: nodes}))
 	b.open(t, s.raise(), "")
 	b.Shows(t, "Last 1 min")
 	const drawnDown = "parseFloat(document.querySelector('.bar .stretch.out')?.style.width)"

@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -55,7 +56,7 @@ func (fakeNode) Why(context.Context, string) (why.Answer, error) {
 func (fakeNode) Chronicle(context.Context) why.Chronicle {
 	entries := []journal.Entry{{Time: time.Now(), Event: journal.Unhealthy, Alias: "db", Error: reason}}
 	nodes := []why.Node{{Address: self, Report: why.Report{Journal: entries}}}
-	return why.Chart(why.Inquiry{Past: why.Witnessed(nodes, time.Time{}, time.Now()), Nodes: nodes})
+	return why.Chart(why.Inquiry{Past: why.Witnessed(new(sighting.Archive), nodes, time.Time{}, time.Now()), Nodes: nodes})
 }
 func (fakeNode) Survey(context.Context) (doctor.Diagnosis, error) {
 	return doctor.Diagnosis{Findings: []doctor.Finding{{Text: reason}}}, nil

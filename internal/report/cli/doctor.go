@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/lib/ports"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
+	"murakumo/internal/report/journal"
 )
 
 // examineCluster prints what is wrong with the cluster, or why the daemon of this host does not start.
@@ -64,8 +65,8 @@ func (t threshold) judge(d doctor.Diagnosis) error {
 // examineHost looks for what keeps the daemon of this host from starting. down is why it does not respond.
 func (c *call) examineHost(down error) doctor.Diagnosis {
 	found := []problem.Problem{problem.DaemonDown.With(problem.Failure{Error: down})}
-	host, _ := c.nodeFromFile(down) // without a journal, nothing is known of a removal
-	if at, removed := removal(host.Journal); removed {
+	entries, _ := journal.Read(c.journalPath()) // without a journal, nothing is known of a removal
+	if at, removed := removal(entries); removed {
 		found[0] = problem.HostRemoved.With(problem.None{})
 		found[0].Since = at
 	}

@@ -49,12 +49,11 @@ func (c *call) history(since time.Time, story why.Story) (why.History, error) {
 	if !c.isDown(err) {
 		return history, err
 	}
-	node, err := c.nodeFromFile(err)
+	nodes, past, err := c.pastFromFiles(since, err)
 	if err != nil {
 		return history, err
 	}
-	nodes := []why.Node{node}
-	history = why.Review(why.Inquiry{Past: why.Witnessed(nodes, since, time.Now()), Alias: alias, Nodes: nodes, Story: story})
+	history = why.Review(why.Inquiry{Past: past, Alias: alias, Nodes: nodes, Story: story})
 	history.Missing = []string{"all other hosts"}
 	return history, nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -39,28 +41,38 @@ func (c *call) isDown(err error) bool {
 	return err != nil && !refused && c.ctx.Err() == nil && !errors.Is(err, fs.ErrPermission)
 }
 
-// nodeFromFile returns this host with its journal. down is why the daemon does not respond.
-func (c *call) nodeFromFile(down error) (why.Node, error) {
+// journalPath returns where the daemon of this host has its journal.
+func (c *call) journalPath() string {
 	dir := "/var" // the default of root's daemon
 	if at, err := config.Locate(c.program.Config, config.Options{}); err == nil {
 		dir = at.WorkingDir
 	}
-	entries, err := journal.Read(journal.PathIn(dir))
-	if err != nil {
-		return why.Node{}, fmt.Errorf("%w; its journal cannot be read either: %w", down, err)
-	}
-	host, _ := os.Hostname()
-	return why.Node{Name: host, Report: why.Report{Journal: entries}}, nil
+	return journal.PathIn(dir)
 }
 
-// explainFromFile explains an alias or the cluster by the journal alone. down is why the daemon does not respond.
+// pastFromFiles returns this host with its journal, and the past that it knows. down is why the daemon does not respond.
+func (c *call) pastFromFiles(since time.Time, down error) ([]why.Node, sighting.Past, error) {
+	path := c.journalPath()
+	entries, err := journal.Read(path)
+	if err != nil {
+		return nil, sighting.Past{}, fmt.Errorf("%w; its journal cannot be read either: %w", down, err)
+	}
+	self := why.Node{Report: why.Report{Journal: entries}}
+	self.Name, _ = os.Hostname()
+	for _, e := range entries {
+		self.Address = cmp.Or(e.Self, self.Address)
+	}
+	nodes := []why.Node{self}
+	return nodes, why.Witnessed(journal.ReadOutages(path), nodes, since, time.Now()), nil
+}
+
+// explainFromFile explains an alias or the cluster by the files of this host. down is why the daemon does not respond.
 func (c *call) explainFromFile(alias string, down error) (why.Answer, error) {
-	node, err := c.nodeFromFile(down)
+	now := time.Now()
+	nodes, past, err := c.pastFromFiles(now.Add(-why.Lately), down)
 	if err != nil {
 		return why.Answer{}, err
 	}
-	now, nodes := time.Now(), []why.Node{node}
-	past := why.Witnessed(nodes, now.Add(-why.Lately), now)
 	answer := why.Explain(why.Facts{Alias: alias, Now: now, Nodes: nodes, Past: past})
 	if alias == "" || alias == "all" {
 		h := why.Review(why.Inquiry{Past: past, Nodes: nodes})

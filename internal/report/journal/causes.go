@@ -59,15 +59,15 @@ var bounds = map[Event]struct {
 	Diverted: {ofCloud, sighting.Diverted}, Delivered: {slot: ofCloud},
 }
 
-// until returns the causes by their beginnings. More entries can be read afterwards.
-func (c *causes) until(now time.Time) (all []span) {
+// between returns the causes that end after a time, by their beginnings. More entries can be read afterwards.
+func (c *causes) between(since, now time.Time) (all []span) {
 	for _, s := range c.all {
 		if s.Saw.Lasts = s.To.After(now); s.Saw.Lasts {
 			s.To = now
 		} else {
 			s.Saw.Remedy = ""
 		}
-		if s.Length() >= usual[s.Saw.Code] {
+		if s.To.After(since) && s.Length() >= usual[s.Saw.Code] {
 			all = append(all, s)
 		}
 	}

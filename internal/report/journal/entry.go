@@ -170,6 +170,8 @@ type Entry struct {
 	// would list them: earlier releases did not.
 	Records bool     `json:"records,omitempty"`
 	Resumed []string `json:"resumed,omitempty"`
+	// Self is the address of a daemon that starts. The stored outages name its host so.
+	Self netip.Addr `json:"self,omitzero"`
 	// Remedy is what to do about a Trouble. Peers, Arguments and Faults are those of its problem.
 	Remedy    string            `json:"remedy,omitempty"`
 	Peers     []netip.Addr      `json:"peers,omitempty"`

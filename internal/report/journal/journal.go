@@ -169,16 +169,6 @@ func (j *Journal) Past(alias string, n int) []Entry {
 	return j.decode(latest(topics, n))
 }
 
-// Unwritten filters and normalizes entries that are not in the journal, so that they fit the result of [Journal.Past].
-func Unwritten(alias string, all []Entry) (about []Entry) {
-	for _, e := range all {
-		if e.normalize(); isAbout(e.topic(), alias) {
-			about = append(about, e)
-		}
-	}
-	return about
-}
-
 // about returns the topics of an alias. Callers hold mu, and may read the result without it: lines are only added.
 func (j *Journal) about(alias string) map[string][]line {
 	topics := maps.Clone(j.topics)

@@ -3,6 +3,7 @@ package journal
 import (
 	"context"
 	"encoding/json"
+	"log/slog"
 	"path/filepath"
 	"sync"
 	"time"
@@ -44,7 +45,7 @@ type storedItem struct {
 
 func newOutages(o Options, c *clock) *Outages {
 	if o.Path != "" {
-		o.Path = filepath.Join(filepath.Dir(o.Path), outagesName)
+		o.Path = outagesPath(o.Path)
 	}
 	s := &Outages{clock: c, archive: new(sighting.Archive)}
 	s.file = newFile(o, maxOutagesFile, s.content)
@@ -106,9 +107,28 @@ func (s *Outages) Run(ctx context.Context) error {
 
 // load replaces the archive by the file. The logs still have what was judged meanwhile.
 func (s *Outages) load() {
-	var foreign []byte
-	lines, archive := s.file.read(), new(sighting.Archive)
 	boot, booted := s.clock.read()
+	archive, foreign, hasStepped := restore(s.file.read(), boot, booted)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.archive, s.foreign = archive, foreign
+	s.boot, s.booted = boot, booted
+	if pending, stale := s.file.restart(); stale || len(pending) > 0 || hasStepped { // after another boot, only the file knows of a step
+		s.file.outdate()
+	}
+}
+
+// ReadOutages returns the outages that are stored beside a journal, if it can read them. It needs no daemon.
+func ReadOutages(journal string) *sighting.Archive {
+	archive, _, _ := restore(newFile(Options{Path: outagesPath(journal), Log: slog.New(slog.DiscardHandler)}, 0, nil).read(), "", time.Time{})
+	return archive
+}
+
+func outagesPath(journal string) string { return filepath.Join(filepath.Dir(journal), outagesName) }
+
+// restore returns the archive in some lines, the lines of later releases, and whether the clock of a boot was set since one was written.
+func restore(lines [][]byte, boot string, booted time.Time) (archive *sighting.Archive, foreign []byte, hasStepped bool) {
+	archive = new(sighting.Archive)
 	for _, line := range lines {
 		var stored storedItem
 		switch err := json.Unmarshal(line, &stored); {
@@ -116,20 +136,12 @@ func (s *Outages) load() {
 			foreign = append(foreign, line...)
 		case err != nil, stored.Format != outagesFormat:
 		case stored.Boot == boot:
-			if !stored.Booted.Equal(booted) { // after another boot, only the file knows of a step
-				s.file.outdate()
-			}
+			hasStepped = hasStepped || !stored.Booted.Equal(booted)
 			archive.Restore(stored.Item, booted.Sub(stored.Booted), time.Now())
 		default:
 			stored.IsOfEarlierBoot = true
 			archive.Restore(stored.Item, 0, time.Now())
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.archive, s.foreign = archive, foreign
-	s.boot, s.booted = boot, booted
-	if pending, stale := s.file.restart(); stale || len(pending) > 0 {
-		s.file.outdate()
-	}
+	return archive, foreign, hasStepped
 }

@@ -147,7 +147,9 @@ func TestReleasedJournalInventsNoOutage(t *testing.T) {
 		}
 		stopped := entries[len(entries)-1].Time
 		downTime := func(entries []Entry, now time.Time) (sum time.Duration) {
-			for _, c := range (sighting.Evidence{Now: now, Logs: []sighting.Log{Sightings(witness, entries, now)}}).Past(time.Time{}).Subjects {
+			a, e := new(sighting.Archive), sighting.Evidence{Now: now, Logs: []sighting.Log{Sightings(witness, entries, now)}}
+			a.File(e)
+			for _, c := range a.Past(e, time.Time{}).Subjects {
 				for _, o := range c.Outages {
 					sum += o.Time(availability.Down)
 				}

@@ -35,7 +35,6 @@ type Look struct {
 }
 
 // States turns the looks of a host into the entries [State], [Alone] and [InTouch]. The zero value has had no look.
-// A copy can take looks of its own.
 type States struct {
 	latest  map[availability.Subject]view
 	known   map[problem.Key]time.Time // the problems of the latest look, with their beginnings

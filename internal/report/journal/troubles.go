@@ -77,20 +77,6 @@ func (t Troubles) Update(all []problem.Problem, now time.Time, words func(proble
 	return entries
 }
 
-// AreOpen reports whether the journal has a trouble without its end.
-func (t Troubles) AreOpen() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(t)), func(known trouble) bool { return known.written })
-}
-
-// Ends returns the entries Over that a look at these problems would write. It changes nothing.
-func (t Troubles) Ends(all []problem.Problem, now time.Time) []Entry {
-	gone := maps.Clone(t)
-	for _, p := range all {
-		delete(gone, p.Key())
-	}
-	return gone.Update(nil, now, nil)
-}
-
 func troubleEntry(p problem.Problem, w problem.Words, now time.Time) Entry {
 	return Entry{
 		Time: now, Event: Trouble, Alias: p.Alias, Why: w.Text(), Remedy: w.Remedy,

@@ -121,16 +121,6 @@ func TestFirstError(t *testing.T) {
 	}
 }
 
-// An end is matched with its beginning by its words, so it is cut as that was.
-func TestUnwrittenIsCutAlike(t *testing.T) {
-	e := Entry{Time: time.Now(), Event: Trouble, Alias: "web", Why: strings.Repeat("x", 2*maxText)}
-	j := New(Options{})
-	j.Add(e)
-	if got, want := Unwritten("web", []Entry{e}), j.Past("web", 1); len(got) != 1 || got[0].Why != want[0].Why {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
-
 // The age of a failure does not delay the error that follows a short one.
 func TestLastingErrorAfterAShortOne(t *testing.T) {
 	var errs CheckErrors

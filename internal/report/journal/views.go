@@ -79,13 +79,14 @@ func (v *views) read(e Entry) {
 	}
 }
 
-// until returns what was read, as far as it lies before now.
-func (v *views) until(now time.Time) (watch sighting.Track[sighting.Company], subjects []sighting.Sights) {
+// between returns the sightings that end after a time, as far as they lie before now.
+func (v *views) between(since, now time.Time) (watch sighting.Track[sighting.Company], subjects []sighting.Sights) {
 	for _, subject := range slices.SortedFunc(maps.Keys(v.subjects), availability.Subject.Compare) {
 		s := v.subjects[subject]
-		subjects = append(subjects, sighting.Sights{Subject: subject, Views: s.Views.Between(time.Time{}, now), Tests: s.Tests.Between(time.Time{}, now)})
+		seen, tested := s.Views.Since(since).Between(time.Time{}, now), s.Tests.Since(since).Between(time.Time{}, now)
+		subjects = append(subjects, sighting.Sights{Subject: subject, Views: seen, Tests: tested})
 	}
-	return v.watch.Between(time.Time{}, now), subjects
+	return v.watch.Since(since).Between(time.Time{}, now), subjects
 }
 
 // restart ends what the daemon before has seen. Without states, nothing records again a duty that goes on.

@@ -98,7 +98,7 @@ func TestViewsCanBeAskedAfterEachEntry(t *testing.T) {
 	asked, unasked := views{host: thisHost}, views{host: thisHost}
 	for _, e := range entriesAt(t, "0 started", `1 state "status": "up"`, `4 alone "unnoticed": 1`, `6 state "status": "down", "unnoticed": 3`, "7 stopped", "8 started") {
 		asked.read(e)
-		asked.until(e.Time)
+		asked.between(time.Time{}, e.Time)
 		unasked.read(e)
 	}
 	if !reflect.DeepEqual(asked, unasked) {
@@ -108,11 +108,11 @@ func TestViewsCanBeAskedAfterEachEntry(t *testing.T) {
 
 // Facts stay small: they lack a short outage soon after its end, and a long one later.
 func TestLatelyHasOnlyHarmsThatCount(t *testing.T) {
-	j, lately := New(Options{}), new(Lately)
+	j, lately := New(Options{}), new(Follower)
 	for _, e := range entriesAt(t, "0 started", `0 state "status": "up"`, `10 state "status": "down"`) {
 		j.Add(e)
 	}
-	hasWeb := func(now time.Time) bool { return len(lately.Log(j, thisHost, now, 10).Subjects) == 1 }
+	hasWeb := func(now time.Time) bool { return len(lately.Lately(j, thisHost, now, 10).Subjects) == 1 }
 	if !hasWeb(atSecond(11)) {
 		t.Error("it lacks an outage that lasts")
 	}

@@ -57,7 +57,7 @@ func BenchmarkGathering(b *testing.B) {
 	recall := func(b *testing.B, a *sighting.Archive) sighting.Past {
 		e, x := sighting.Evidence{Now: time.Now()}, sighting.Extract{Window: a.Window(hosts)}
 		for i, host := range hosts {
-			e.Logs = append(e.Logs, travelled(b, followers[i].Read(j, host, time.Now()).Extract(x)).Checked(host, 0))
+			e.Logs = append(e.Logs, travelled(b, followers[i].Read(j, host, x, time.Now())).Checked(host, 0))
 		}
 		a.File(e)
 		return a.Past(e, time.Time{})

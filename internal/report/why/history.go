@@ -53,8 +53,8 @@ type Story struct {
 // maxIncidents bounds those of a history, and maxStories those that have events.
 const maxIncidents, maxStories = 10_000, 200
 
-// Witnessed returns the past that the journals of some hosts have.
-func Witnessed(nodes []Node, since, now time.Time) sighting.Past {
+// Witnessed adds to stored outages what the journals of some hosts have, and returns that past.
+func Witnessed(stored *sighting.Archive, nodes []Node, since, now time.Time) sighting.Past {
 	e := sighting.Evidence{Now: now}
 	for _, n := range nodes {
 		if n.Missing == 0 {
@@ -62,7 +62,8 @@ func Witnessed(nodes []Node, since, now time.Time) sighting.Past {
 		}
 	}
 	NoteAbsent(&e, nodes)
-	return e.Past(since)
+	stored.File(e)
+	return stored.Past(e, since)
 }
 
 // NoteAbsent adds to evidence the members that have not answered.

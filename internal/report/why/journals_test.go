@@ -10,6 +10,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 )
@@ -59,7 +60,7 @@ func TestAnyJournal(t *testing.T) {
 			}
 			p.Nodes = append(p.Nodes, n)
 		}
-		p.Past = Witnessed(p.Nodes, begin, begin.Add(time.Hour))
+		p.Past = Witnessed(new(sighting.Archive), p.Nodes, begin, begin.Add(time.Hour))
 		h, c := Review(p), Chart(p)
 		_ = h.Text()
 		for _, in := range c.Incidents {

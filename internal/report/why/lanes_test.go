@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/testkit/golden"
 )
 
@@ -20,7 +21,7 @@ func chartOf(t *testing.T, path string) (Inquiry, Chronicle) {
 	}
 	story, _, _ := strings.Cut(string(text), "\n\n")
 	p := parse(t, story).past()
-	p.Alias, p.Past = "", Witnessed(p.Nodes, time.Time{}, p.Now)
+	p.Alias, p.Past = "", Witnessed(new(sighting.Archive), p.Nodes, time.Time{}, p.Now)
 	return p, Chart(p)
 }
 

@@ -19,6 +19,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -74,7 +75,7 @@ func TestHistory(t *testing.T) {
 			wantInManual(t, "$ mrkmctl why ledger --since 03:00\n"+h.List()+"One in full: mrkmctl why ledger --at \"2026-03-01 10:06:35\". For all of them, add --story.\n")
 			wantInManual(t, "$ mrkmctl why ledger --at 10:06\n"+h.Incidents[0].Text())
 		}
-		taken := Chart(Inquiry{Past: Witnessed(s.Nodes, time.Time{}, s.Now), Nodes: s.Nodes}).Taken
+		taken := Chart(Inquiry{Past: Witnessed(new(sighting.Archive), s.Nodes, time.Time{}, s.Now), Nodes: s.Nodes}).Taken
 		for _, alias := range slices.Sorted(maps.Keys(taken)) {
 			got += fmt.Sprintf("\n%s: active on %s since %s, because %s\n", alias, taken[alias].Node, taken[alias].Time.Format(time.TimeOnly), taken[alias].Why)
 		}
@@ -121,12 +122,12 @@ type script struct {
 func (s *script) facts() Facts {
 	s.hosts[0].Facts.Voters = s.Voters
 	s.Assessment = doctor.Assess(doctor.Cluster{Hosts: s.hosts, Services: []roster.Service{s.service}, Voting: s.Voters})
-	s.Past = Witnessed(s.Nodes, time.Time{}, s.Now)
+	s.Past = Witnessed(new(sighting.Archive), s.Nodes, time.Time{}, s.Now)
 	return s.Facts
 }
 
 func (s *script) past() Inquiry {
-	p := Inquiry{Past: Witnessed(s.Nodes, s.at("03:00:00"), s.Now), Alias: s.Alias, Nodes: s.Nodes}
+	p := Inquiry{Past: Witnessed(new(sighting.Archive), s.Nodes, s.at("03:00:00"), s.Now), Alias: s.Alias, Nodes: s.Nodes}
 	if s.Alias != "" {
 		p.Services = []roster.Service{s.service}
 	}
