@@ -54,7 +54,7 @@ var stories = []struct {
 		w.handOver()
 		a, b, c := w.port(h[0]), w.port(h[1]), w.port(h[2])
 		during(8*s, func() { a(); b(); c() })
-	}, outcome{}},
+	}, outcome{two: meeting}},
 	{"one path is cut", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Cut(between(h[0], h[1]))) }, outcome{}},
 	{"pair and a third member, one path is cut", routedPairAndMember, func(w *world, h []*sim.Host) { during(4*lasts, w.Net.Cut(between(h[0], h[1]))) }, outcome{}},
 	{"pair and a third member, holder dies behind a cut path", routedPairAndMember, func(w *world, h []*sim.Host) {
