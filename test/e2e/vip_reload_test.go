@@ -31,5 +31,5 @@ func TestReloadWithMissingInterface(t *testing.T) {
 
 	rollOut("/24 ens3", "/24")
 	standby.says(t, "OK", "status")
-	standby.says(t, "no incident is recorded", "why", "web", "--since", "1h")
+	standby.says(t, "Uptime: 100 %", "why", "web", "--since", "1h")
 }
