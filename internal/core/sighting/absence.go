@@ -122,7 +122,10 @@ func serves(s Sighting[Claim]) bool {
 	return s.Saw.Weight == FirstHand && (s.Saw.State == availability.Up || s.Saw.State == availability.Degraded)
 }
 
-// bothActive returns the time for which two hosts had served if a cause is that one has yielded, and the logs of both have that.
+// mayServe includes an active host that hears nobody: it cannot tell what clients get, and keeps the service.
+func mayServe(s Sighting[Claim]) bool { return serves(s) || s.Saw.State == availability.Unknown }
+
+// bothActive returns the time for which two hosts had served if a cause is that one has yielded, and the logs of both allow that.
 func (e Evidence) bothActive(c Sighting[Cause]) []Sighting[Cause] {
 	if c.Saw.Code != Yielded {
 		return nil
@@ -132,15 +135,15 @@ func (e Evidence) bothActive(c Sighting[Cause]) []Sighting[Cause] {
 	for _, host := range []netip.Addr{both.Saw.Host, both.Saw.Other} {
 		log := e.logOf(host)
 		views, since := log.Of(both.Saw.Subject).Views, both.To
-		for i := min(views.firstEndingAfter(both.To.Add(-moment)), len(views)-1); i >= 0 && serves(views[i]); i-- {
+		for i := min(views.firstEndingAfter(both.To.Add(-moment)), len(views)-1); i >= 0 && mayServe(views[i]); i-- {
 			if views[i].To.Before(since.Add(-moment)) {
 				break
 			}
 			since = views[i].From
 		}
 		both.From = latest(both.From, since)
-		for _, own := range log.Causes { // a daemon that stands still loses its addresses
-			if own.Saw.Code == Stalled && own.From.Before(both.To) {
+		for _, own := range log.Causes { // no client reaches a host without a link, and a daemon that stands still loses its addresses
+			if (own.Saw.Code == Stalled || own.Saw.Code == LinkDown) && own.From.Before(both.To) {
 				both.From = latest(both.From, own.To)
 			}
 		}
