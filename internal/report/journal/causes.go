@@ -221,7 +221,7 @@ func (c *causes) readLaterError(e Entry) {
 	const atFirst, later = "at first: ", "; later: "
 	failed := c.in(e.slot(ofCheck))
 	if failed == nil { // it has never passed
-		c.set(e.slot(ofCheck), c.of(e, sighting.CheckFailed, e.Error), e.Time)
+		c.set(e.slot(ofCheck), c.of(e, sighting.CheckFailed, e.Error), c.checkedSince(e))
 		return
 	}
 	first, _, _ := strings.Cut(strings.TrimPrefix(failed.Saw.Detail, atFirst), later)
@@ -230,6 +230,16 @@ func (c *causes) readLaterError(e Entry) {
 	} else if ErrorKey(e.Error) != ErrorKey(first) {
 		failed.Saw.Detail = atFirst + first + later + e.Error
 	}
+}
+
+// checkedSince returns the time of a reload that has just changed the check of an entry, or else that of the entry.
+func (c *causes) checkedSince(e Entry) time.Time {
+	for _, s := range slices.Backward(c.all) {
+		if s.Saw.Code == sighting.CheckChanged && s.Saw.Subject == e.slot("").subject && s.To.After(e.Time) {
+			return s.From
+		}
+	}
+	return e.Time
 }
 
 // readProblem notes troubles, and the problems that have changed a state.
