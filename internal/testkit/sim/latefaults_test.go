@@ -31,6 +31,7 @@ func TestHostGoesDuringOutage(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(story.name, ", standbys fail earlier by ", story.older), func(t *testing.T) {
 			oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				time.Sleep(5 * time.Second) // a service that has only just started may never have worked
 				begin := time.Now()
 				c.Hosts[1].Break()
 				c.Hosts[2].Break()
