@@ -196,7 +196,7 @@ func (t *teller) outageIncident(shared []outage) Incident {
 
 // gist is equal for causes that people take for the same.
 type gist struct {
-	code                  Code
+	code                  sighting.Code
 	problem, user, detail string
 	host, other           netip.Addr
 }
@@ -205,7 +205,7 @@ func gistOf(c sighting.Cause) gist { return gist{c.Code, c.Problem, c.User, c.De
 
 // endsDaemon reports whether a cause is that the daemon of its host did not run, or stood still.
 func endsDaemon(c sighting.Cause) bool {
-	return slices.Contains([]Code{sighting.Stopped, sighting.Crashed, sighting.PowerLost, sighting.Stalled}, c.Code)
+	return slices.Contains([]sighting.Code{sighting.Stopped, sighting.Crashed, sighting.PowerLost, sighting.Stalled}, c.Code)
 }
 
 // newIncident returns one without a title and causes. The subjects are sorted.

@@ -33,10 +33,10 @@ var statesOfClients = map[availability.State]State{availability.Up: Served, avai
 
 // Stretch is a part of a lane. It lasts until the next one begins.
 type Stretch struct {
-	From  time.Time `json:"from"`
-	State State     `json:"state,omitempty"`
-	Code  Code      `json:"code,omitempty"` // why a host fails or waits
-	Host  string    `json:"host,omitempty"`
+	From  time.Time     `json:"from"`
+	State State         `json:"state,omitempty"`
+	Code  sighting.Code `json:"code,omitempty"` // why a host fails or waits
+	Host  string        `json:"host,omitempty"`
 }
 
 // Lane has stretches, the oldest first. The time before the first one is not known.

@@ -18,7 +18,7 @@ import (
 const flapping = 10 * time.Minute
 
 // asides are the causes that mean something only beside an outage, as all waits do.
-var asides = []Code{sighting.Changed, sighting.CheckChanged, sighting.Free, sighting.Unknown}
+var asides = []sighting.Code{sighting.Changed, sighting.CheckChanged, sighting.Free, sighting.Unknown}
 
 // notice is a cause that is no part of an outage, with its repeats.
 type notice struct {

@@ -15,8 +15,8 @@ import (
 
 // Reason is a cause of an incident for programs. Each comes from a record of a host.
 type Reason struct {
-	Code Code      `json:"code"`
-	Time time.Time `json:"time,omitzero"` // when it took effect
+	Code sighting.Code `json:"code"`
+	Time time.Time     `json:"time,omitzero"` // when it took effect
 	// Node is the host that it happened to, Other the second host of its sentence, and Hosts are the voters that were missing.
 	Node  netip.Addr   `json:"node,omitzero"`
 	Other netip.Addr   `json:"other,omitzero"`
@@ -33,56 +33,6 @@ type Reason struct {
 
 	cause sighting.Cause
 }
-
-// Code is the kind of a reason.
-type Code = sighting.Code
-
-// The codes.
-const (
-	Unknown        = sighting.Unknown
-	Free           = sighting.Free
-	CheckFailed    = sighting.CheckFailed
-	CheckChanged   = sighting.CheckChanged
-	NotChosen      = sighting.NotChosen
-	Changed        = sighting.Changed
-	LinkDown       = sighting.LinkDown
-	Diverted       = sighting.Diverted
-	Silence        = sighting.Silent
-	Unheard        = sighting.Unheard
-	Stalled        = sighting.Stalled
-	Crashed        = sighting.Crashed
-	PowerLost      = sighting.PowerLost
-	Stopped        = sighting.Stopped
-	HostRemoved    = sighting.HostRemoved
-	AliasRemoved   = sighting.AliasRemoved
-	Drained        = sighting.Drained
-	Moved          = sighting.Moved
-	Preempted      = sighting.Preempted
-	LowerRank      = sighting.LowerRank
-	Yielded        = sighting.Yielded
-	LeaseLost      = sighting.LeaseLost
-	Excluded       = sighting.Excluded
-	Dying          = sighting.Dying
-	HookFailed     = sighting.HookFailed
-	TakeoverFailed = sighting.TakeoverFailed
-	ServerCrashed  = sighting.ServerCrashed
-	ServerShutDown = sighting.ServerShutDown
-	Unserved       = sighting.Unserved
-	PartlyServed   = sighting.PartlyServed
-	Withheld       = sighting.Withheld
-	WaitHook       = sighting.WaitHook
-	SlowHook       = sighting.SlowHook
-	SlowTakeover   = sighting.SlowTakeover
-	GivenUp        = sighting.GivenUp
-	Delivery       = sighting.WaitCloud
-	BothActive     = sighting.BothActive
-	HeldBack       = sighting.HeldBack
-	StandbyStopped = sighting.StandbyStopped
-	StandbyKilled  = sighting.StandbyKilled
-	StandbySilent  = sighting.StandbySilent
-	CloudDeclined  = sighting.CloudDeclined
-	Meanwhile      = sighting.Meanwhile
-)
 
 // reasonOf returns a cause as the API has it.
 func reasonOf(s sighting.Sighting[sighting.Cause]) Reason {
@@ -120,7 +70,7 @@ type wording struct {
 }
 
 // words has the wording of each code. The other waits have their words in package cause.
-var words = map[Code]wording{
+var words = map[sighting.Code]wording{
 	sighting.HostRemoved:  {text: "{user} removed {node} from the cluster", again: ordered},
 	sighting.AliasRemoved: {text: "{user} removed the service from {node}", again: ordered},
 	sighting.Moved:        {text: "{user} moved it from {node} to {other}", again: ordered},

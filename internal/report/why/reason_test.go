@@ -181,7 +181,7 @@ func TestReasons(t *testing.T) {
 		waited := onWeb(129, journal.Waited, journal.Entry{Cause: what, Seconds: 20})
 		cases = append(cases, reasonCase{nil, entries{waited}, "the cause is not known | bee waited 20 s for " + what.Text("ant")})
 	}
-	produced := map[Code]bool{sighting.BothActive: true} // see TestBothActive
+	produced := map[sighting.Code]bool{sighting.BothActive: true} // see TestBothActive
 	for _, c := range cases {
 		var got []string
 		for _, found := range c.evidence().CausesAt(availability.OfService("web"), atSecond(100), atSecond(130)) {
@@ -205,7 +205,7 @@ func TestReasons(t *testing.T) {
 	}
 }
 
-func documentedReasons(t *testing.T) (all []Code) {
+func documentedReasons(t *testing.T) (all []sighting.Code) {
 	page, err := os.ReadFile("../../../docs/api.md")
 	if err != nil {
 		t.Fatal(err)
@@ -214,7 +214,7 @@ func documentedReasons(t *testing.T) (all []Code) {
 	table, _, _ = strings.Cut(table, "\n\n")
 	for row := range strings.Lines(table) {
 		for _, match := range regexp.MustCompile("`([a-z-]+)`").FindAllStringSubmatch(strings.Split(row, "|")[1], -1) {
-			all = append(all, Code(match[1]))
+			all = append(all, sighting.Code(match[1]))
 		}
 	}
 	return all

@@ -49,7 +49,7 @@ func whyTaken(past sighting.Past, first *entry) Reason {
 		}
 	}
 	isFailure := func(c seenCause) bool {
-		noTriggers := []Code{sighting.Changed, sighting.Free, sighting.Unknown, sighting.Unserved, sighting.PartlyServed, sighting.Meanwhile}
+		noTriggers := []sighting.Code{sighting.Changed, sighting.Free, sighting.Unknown, sighting.Unserved, sighting.PartlyServed, sighting.Meanwhile}
 		return !c.Saw.IsWait() && !slices.Contains(noTriggers, c.Saw.Code) && c.From.Before(first.Time.Add(moment))
 	}
 	recent := selected(past.Causes, func(c seenCause) bool {
@@ -73,10 +73,10 @@ func whyTaken(past sighting.Past, first *entry) Reason {
 
 // Taken is a takeover. Why is what follows "because", without errors and other details.
 type Taken struct {
-	Node string    `json:"node"`
-	Time time.Time `json:"time"`
-	Why  string    `json:"why"`
-	Code Code      `json:"code"`
+	Node string        `json:"node"`
+	Time time.Time     `json:"time"`
+	Why  string        `json:"why"`
+	Code sighting.Code `json:"code"`
 }
 
 // taken returns the latest takeover of a host that has not released the service since, and whether a journal has one.

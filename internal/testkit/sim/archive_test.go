@@ -115,7 +115,7 @@ func TestOutageOutlivesItsWitness(t *testing.T) {
 func TestReturningWitnessRefinesAnOutage(t *testing.T) {
 	withDiary(t, 3, nil, func(d diary) {
 		active, standby, other := d.Hosts[0], d.Hosts[1], d.Hosts[2]
-		trigger := func() why.Code {
+		trigger := func() sighting.Code {
 			in := d.history(other).Incidents
 			return in[slices.IndexFunc(in, func(in why.Incident) bool { return in.Out > 0 })].Reasons[0].Code
 		}

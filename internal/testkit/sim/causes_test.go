@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
@@ -20,15 +21,15 @@ func TestCauses(t *testing.T) {
 		name  string
 		form  form
 		fault func(*trial)
-		want  []why.Code
+		want  []sighting.Code
 	}{
-		{"on-inactivate hangs", withVIP, (*trial).hookHangs, []why.Code{why.CheckFailed, why.WaitHook}},
-		{"on-inactivate hangs", withLease, (*trial).hookHangs, []why.Code{why.CheckFailed, why.WaitHook}},
-		{"a cable is pulled", withVIP, (*trial).cablePulled, []why.Code{why.LinkDown}},
-		{"a host is isolated", withVIP, (*trial).isolation, []why.Code{why.Unheard, why.BothActive}},
-		{"a daemon stands still", withVIP, (*trial).daemonStalls, []why.Code{why.Stalled, "wait-neighbours"}},
-		{"a freeze is forgotten", withVIP, (*trial).freeze, []why.Code{why.CheckFailed, "wait-order", "wait-order"}},
-		{"a host is drained", withRounds, (*trial).drain, []why.Code{why.Drained}},
+		{"on-inactivate hangs", withVIP, (*trial).hookHangs, []sighting.Code{sighting.CheckFailed, sighting.WaitHook}},
+		{"on-inactivate hangs", withLease, (*trial).hookHangs, []sighting.Code{sighting.CheckFailed, sighting.WaitHook}},
+		{"a cable is pulled", withVIP, (*trial).cablePulled, []sighting.Code{sighting.LinkDown}},
+		{"a host is isolated", withVIP, (*trial).isolation, []sighting.Code{sighting.Unheard, sighting.BothActive}},
+		{"a daemon stands still", withVIP, (*trial).daemonStalls, []sighting.Code{sighting.Stalled, "wait-neighbours"}},
+		{"a freeze is forgotten", withVIP, (*trial).freeze, []sighting.Code{sighting.CheckFailed, "wait-order", "wait-order"}},
+		{"a host is drained", withRounds, (*trial).drain, []sighting.Code{sighting.Drained}},
 	} {
 		t.Run(c.name+", "+c.form.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -46,12 +47,12 @@ func TestCauses(t *testing.T) {
 				o.ask(nil)
 				past, err := o.Hosts[2].Core().History(t.Context(), sim.Service, begin)
 				at := slices.IndexFunc(past.Incidents, func(i why.Incident) bool { return i.Out > 0 })
-				if err != nil || at < 0 || !slices.EqualFunc(past.Incidents[at].Reasons, c.want, func(r why.Reason, c why.Code) bool { return r.Code == c }) {
+				if err != nil || at < 0 || !slices.EqualFunc(past.Incidents[at].Reasons, c.want, func(r why.Reason, c sighting.Code) bool { return r.Code == c }) {
 					t.Errorf("%v, want %v:\n%s", err, c.want, past.Text())
 				}
 				answer, err := o.Hosts[2].Core().Why(t.Context(), sim.Service)
 				summary := strings.Join(answer.Summary, "\n")
-				if err != nil || strings.Contains(summary, "moved it") || strings.Contains(summary, "written on both") != slices.Contains(c.want, why.BothActive) {
+				if err != nil || strings.Contains(summary, "moved it") || strings.Contains(summary, "written on both") != slices.Contains(c.want, sighting.BothActive) {
 					t.Errorf("%v:\n%s", err, summary)
 				}
 			})
@@ -87,7 +88,7 @@ func TestStoppedMasterHadServed(t *testing.T) {
 		o.try((*trial).drain, o.Hosts[0], nil, 10*time.Second)
 		o.settle()
 		time.Sleep(20 * time.Second)
-		defer o.inject(o.Hosts[0], why.Stopped)()
+		defer o.inject(o.Hosts[0], sighting.Stopped)()
 		o.Hosts[0].Shutdown()
 		time.Sleep(settled)
 		o.ask(o.Hosts[0])

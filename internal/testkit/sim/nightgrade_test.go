@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/why"
 	"murakumo/internal/testkit/sim"
 )
@@ -168,7 +169,7 @@ func (g *grading) gradeState(outage stretch) {
 
 // toldCause is a reason of an incident, for one of its hosts.
 type toldCause struct {
-	code        why.Code
+	code        sighting.Code
 	host, other netip.Addr
 	from, to    time.Time // of the incident
 }
@@ -194,7 +195,7 @@ func (g *grading) causesIn(s stretch) (all []toldCause) {
 }
 
 // accusations are the codes which say that something was wrong with their host.
-var accusations = []why.Code{
+var accusations = []sighting.Code{
 	"silent", "crashed", "power-lost", "link-down", "stopped", "drained", "check-failed",
 	"standby-silent", "standby-stopped", "standby-killed",
 }
@@ -228,10 +229,10 @@ func (n *night) hitsAddr(f *nightFault, addr netip.Addr) bool {
 }
 
 var (
-	codesOfTests   = []why.Code{"unserved", "partly-served"}
-	codesOfSilence = []why.Code{"silent", "unheard", "crashed", "power-lost", "stalled", "link-down", "lease-lost"}
+	codesOfTests   = []sighting.Code{"unserved", "partly-served"}
+	codesOfSilence = []sighting.Code{"silent", "unheard", "crashed", "power-lost", "stalled", "link-down", "lease-lost"}
 	// triggerCodes has the codes that name a fault.
-	triggerCodes = map[trouble][]why.Code{
+	triggerCodes = map[trouble][]sighting.Code{
 		portRefuses:  codesOfTests,
 		portDrops:    codesOfTests,
 		badRelease:   codesOfTests,

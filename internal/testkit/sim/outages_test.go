@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
@@ -58,7 +59,7 @@ func (f form) String() string { return [...]string{"vip", "exclusive", "activity
 type injected struct {
 	host     *sim.Host // nil: all
 	from, to time.Time // to is zero while it lasts
-	codes    []why.Code
+	codes    []sighting.Code
 }
 
 // outages is a cluster of which a test knows when no host served the service.
@@ -170,27 +171,27 @@ func (o *outages) wrongReport(away *sim.Host) string {
 func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 	host := r.Node
 	switch r.Code {
-	case why.Unknown, why.Silence:
+	case sighting.Unknown, sighting.Silent:
 		if away != nil && away.Addr == r.Node {
 			return true
 		}
-	case why.Free, why.Preempted, why.Meanwhile, "wait-lease", "wait-neighbours", "wait-hosts", "wait-rounds", "wait-release", "wait-obstacle":
+	case sighting.Free, sighting.Preempted, sighting.Meanwhile, "wait-lease", "wait-neighbours", "wait-hosts", "wait-rounds", "wait-release", "wait-obstacle":
 		return true // they follow from any fault, and blame none
-	case why.StandbyStopped:
-		r.Code = why.Stopped
-	case why.StandbyKilled, why.StandbySilent:
-		return slices.ContainsFunc([]why.Code{why.Crashed, why.PowerLost, why.Unheard, why.LinkDown, why.Stalled}, func(code why.Code) bool {
+	case sighting.StandbyStopped:
+		r.Code = sighting.Stopped
+	case sighting.StandbyKilled, sighting.StandbySilent:
+		return slices.ContainsFunc([]sighting.Code{sighting.Crashed, sighting.PowerLost, sighting.Unheard, sighting.LinkDown, sighting.Stalled}, func(code sighting.Code) bool {
 			return o.isTrue(why.Reason{Code: code, Node: r.Node, Time: r.Time}, nil)
 		})
-	case why.WaitHook:
+	case sighting.WaitHook:
 		host = r.Other
-	case why.Stopped:
+	case sighting.Stopped:
 		if away != nil && away.Addr == r.Node && o.stoppedAfterOrder(away, r.Time) {
 			return true
 		}
 	}
 	return slices.ContainsFunc(o.faults, func(f *injected) bool {
-		either := (r.Code == why.Unheard || r.Code == why.BothActive || r.Code == why.Yielded) && f.host != nil && f.host.Addr == r.Other
+		either := (r.Code == sighting.Unheard || r.Code == sighting.BothActive || r.Code == sighting.Yielded) && f.host != nil && f.host.Addr == r.Other
 		there := f.host == nil || f.host.Addr == host || either
 		then := r.Time.After(f.from.Add(-journal.AliveEvery-time.Second)) && (f.to.IsZero() || r.Time.Before(f.to.Add(missed)))
 		return there && then && slices.Contains(f.codes, r.Code)
@@ -201,15 +202,15 @@ func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 // a minute. Without its journal, that looks like a stop with a slow hook.
 func (o *outages) stoppedAfterOrder(h *sim.Host, at time.Time) bool {
 	ordered := slices.ContainsFunc(o.faults, func(f *injected) bool {
-		return slices.Contains(f.codes, why.Drained) && !at.Before(f.from) && (f.to.IsZero() || at.Before(f.to.Add(time.Second)))
+		return slices.Contains(f.codes, sighting.Drained) && !at.Before(f.from) && (f.to.IsZero() || at.Before(f.to.Add(time.Second)))
 	})
 	return ordered && slices.ContainsFunc(o.faults, func(f *injected) bool {
-		return f.host == h && slices.Contains(f.codes, why.Stopped) && f.from.After(at) && f.from.Sub(at) < time.Minute
+		return f.host == h && slices.Contains(f.codes, sighting.Stopped) && f.from.After(at) && f.from.Sub(at) < time.Minute
 	})
 }
 
 // inject notes that a fault begins, and returns what notes its end.
-func (o *outages) inject(h *sim.Host, codes ...why.Code) (end func()) {
+func (o *outages) inject(h *sim.Host, codes ...sighting.Code) (end func()) {
 	f := &injected{host: h, from: time.Now(), codes: codes}
 	o.faults = append(o.faults, f)
 	return func() { f.to = time.Now() }
@@ -324,8 +325,8 @@ func (x *trial) order(o control.Order) {
 
 func (x *trial) hostDies() {
 	x.says("the host is dead")
-	defer x.inject(x.h, why.Crashed, why.PowerLost)()
-	defer x.inject(nil, why.LeaseLost)() // it may have been the second voter
+	defer x.inject(x.h, sighting.Crashed, sighting.PowerLost)()
+	defer x.inject(nil, sighting.LeaseLost)() // it may have been the second voter
 	x.unheard()
 	x.more += heartbeats // it may have worked after the last one
 	x.off.Store(x.h.Addr, true)
@@ -336,8 +337,8 @@ func (x *trial) hostDies() {
 
 func (x *trial) daemonKilled() {
 	x.says("the daemon is killed")
-	defer x.inject(x.h, why.Crashed)()
-	defer x.inject(nil, why.LeaseLost)()
+	defer x.inject(x.h, sighting.Crashed)()
+	defer x.inject(nil, sighting.LeaseLost)()
 	if x.unheard(); x.active { // the kernel keeps the VIP until others take over, and the journals of a host that died look the same
 		x.more += kernelKeeps + time.Second
 	}
@@ -347,13 +348,13 @@ func (x *trial) daemonKilled() {
 
 func (x *trial) move() {
 	x.says("the service moves here")
-	defer x.inject(nil, why.Moved, why.Drained, "wait-order")()
+	defer x.inject(nil, sighting.Moved, sighting.Drained, "wait-order")()
 	x.less += time.Second / 2 // which is no outage
 	x.order(control.Order{Action: "move", Alias: sim.Service, To: x.h.File().Host.Name})
 }
 
 func (x *trial) breaks() (mend func()) {
-	end := x.inject(x.h, why.CheckFailed, "wait-health")
+	end := x.inject(x.h, sighting.CheckFailed, "wait-health")
 	x.more += interval // it may have failed just after the last good check
 	x.alone[x.h] += 2 * interval
 	if x.h.Break(); x.form == withRounds { // it serves before its checks have confirmed that
@@ -371,8 +372,8 @@ func (x *trial) serviceFails() {
 func (x *trial) restart() {
 	x.lasts %= 4 * time.Second
 	x.says("the daemon restarts")
-	defer x.inject(x.h, why.Stopped)()
-	defer x.inject(nil, why.LeaseLost)()
+	defer x.inject(x.h, sighting.Stopped)()
+	defer x.inject(nil, sighting.LeaseLost)()
 	if x.active && x.form == withLease { // the kernel removes the VIP with the lease, and no journal has that
 		x.less += x.lasts
 	}
@@ -383,8 +384,8 @@ func (x *trial) restart() {
 
 func (x *trial) daemonStopped() {
 	x.says("the daemon is stopped")
-	defer x.inject(x.h, why.Stopped)()
-	defer x.inject(nil, why.LeaseLost)()
+	defer x.inject(x.h, sighting.Stopped)()
+	defer x.inject(nil, sighting.LeaseLost)()
 	x.h.Shutdown()
 	x.away()
 }
@@ -392,7 +393,7 @@ func (x *trial) daemonStopped() {
 func (x *trial) powerFails() {
 	x.lasts += 20 * time.Second // no computer starts faster
 	x.says("all hosts are without power")
-	defer x.inject(nil, why.Crashed, why.PowerLost)()
+	defer x.inject(nil, sighting.Crashed, sighting.PowerLost)()
 	x.more += journal.AliveEvery // they may have worked after the last sign of life
 	begin := time.Now()
 	for _, h := range x.Hosts {
@@ -409,7 +410,7 @@ func (x *trial) powerFails() {
 
 func (x *trial) isolation() {
 	x.says("the host is isolated")
-	defer x.inject(x.h, why.Unheard, why.BothActive, why.Yielded, why.LeaseLost)()
+	defer x.inject(x.h, sighting.Unheard, sighting.BothActive, sighting.Yielded, sighting.LeaseLost)()
 	// Nobody knows whether clients still reached it until another host took over. After a short time, nobody knows which one was isolated.
 	if x.unheard(); x.active || x.lasts < missed {
 		x.more += takeover + heartbeats + hookTakes
@@ -422,7 +423,7 @@ func (x *trial) isolation() {
 
 func (x *trial) hookHangs() {
 	x.says("the service fails, and hooks hang")
-	defer x.inject(x.h, why.WaitHook)()
+	defer x.inject(x.h, sighting.WaitHook)()
 	x.h.HangHooks()
 	mend := x.breaks()
 	time.Sleep(missed + x.lasts)
@@ -436,7 +437,7 @@ func (x *trial) cablePulled() {
 		return
 	}
 	x.says("the cable is pulled")
-	defer x.inject(x.h, why.LinkDown)()
+	defer x.inject(x.h, sighting.LinkDown)()
 	x.more += heartbeats
 	x.off.Store(x.h.Addr, true)
 	plug := x.h.Unplug()
@@ -452,7 +453,7 @@ func (x *trial) daemonStalls() {
 	}
 	x.lasts += missed
 	x.says("the daemon stands still")
-	defer x.inject(x.h, why.Stalled)()
+	defer x.inject(x.h, sighting.Stalled)()
 	x.more += kernelKeeps + time.Second
 	x.h.Stall(x.lasts)
 }
@@ -463,7 +464,7 @@ func (x *trial) hostRemoved() {
 		return
 	}
 	x.says("the host is removed")
-	defer x.inject(x.h, why.HostRemoved)()
+	defer x.inject(x.h, sighting.HostRemoved)()
 	if x.less += time.Second / 2; x.form == withRounds { // until its hook has ended, it has the address
 		x.more += hookTakes
 	}
@@ -479,7 +480,7 @@ func (x *trial) hostRemoved() {
 
 func (x *trial) drain() {
 	x.says("the host is drained")
-	defer x.inject(x.h, why.Drained, "wait-order")()
+	defer x.inject(x.h, sighting.Drained, "wait-order")()
 	x.less += time.Second / 2
 	x.order(control.Order{Action: "drain"})
 	time.Sleep(x.lasts)
