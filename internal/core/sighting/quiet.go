@@ -127,10 +127,18 @@ func (q inquiry) failures() (all []Sighting[Cause]) {
 			all = append(all, c)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Sighting[Cause]) int {
-		return cmp.Compare(a.From.Sub(q.outage.From).Abs(), b.From.Sub(q.outage.From).Abs())
-	})
+	slices.SortStableFunc(all, func(a, b Sighting[Cause]) int { return cmp.Compare(q.distance(a), q.distance(b)) })
 	return all
+}
+
+// distance returns how far from the beginning of the outage a cause began. Checks date a fault only roughly,
+// so of those that began together, that of the host which had the clients is nearest.
+func (q inquiry) distance(c Sighting[Cause]) time.Duration {
+	o := q.outage
+	if q.logOf(c.Saw.Host).served(o.Subject, o.From.Add(-together), o.From) {
+		return c.From.Sub(o.From).Abs()
+	}
+	return c.From.Sub(o.From).Abs() + together
 }
 
 // vagueness orders the signs of one fault. A failed test says least, above all if only its tester has recorded it.

@@ -262,7 +262,7 @@ func lastingCause(causes []seenCause, outage span) int {
 	length := func(c seenCause) time.Duration { return span{c.From, c.To}.within(outage).length(outage.to) }
 	for i, c := range causes {
 		isLongWait := c.Saw.IsWait() && length(c) >= longWait
-		if length(c) > outage.length(outage.to)/2 && (length(c) > length(causes[0]) || isLongWait) {
+		if !slices.Contains(asides, c.Saw.Code) && length(c) > outage.length(outage.to)/2 && (length(c) > length(causes[0]) || isLongWait) {
 			return i
 		}
 	}
