@@ -18,7 +18,7 @@ import (
 func happened(h *sim.Host, n int) string {
 	var all []string
 	for _, e := range h.Journal()[n:] {
-		if e.Event == journal.State { // when they come depends on the looks
+		if e.Event == journal.State || e.Event == journal.Alone { // when they come depends on the looks
 			continue
 		}
 		line := strings.Join(slices.DeleteFunc([]string{string(e.Event), e.Status, e.Outcome, e.Reason, e.Why, e.Error}, func(s string) bool { return s == "" }), " ")

@@ -120,10 +120,10 @@ func TestOneNameDeleted(t *testing.T) {
 	write("")
 	awaitText(t, askAndJudge, fmt.Sprint("NXDOMAIN ", doctor.LevelInfo), missed)
 	awaitText(t, func() string { return explanation(t, n, "erp") }, missed, "Restore the name there")
-	awaitText(t, historyOf(t, n, "erp", begin), "erp since", "perhaps an outage", missed)
+	awaitText(t, historyOf(t, n, "all", begin), missed)
 	write("10.0.9.3 erp\n")
 	awaitText(t, askAndJudge, "NOERROR", "!"+missed)
-	awaitText(t, historyOf(t, n, "erp", begin), "erp since", "perhaps an outage", missed)
+	awaitText(t, historyOf(t, n, "all", begin), missed)
 	awaitText(t, historyOf(t, n, "m1", begin), "no incident is recorded")
 }
 

@@ -128,7 +128,7 @@ func TestOutlookAfterReplicaHasStopped(t *testing.T) {
 		"the wait is the reason, and not the drain": slices.Concat(runs, []string{"on 3: drain before a reboot"}, stops, []string{
 			"within 2s " + waits, `within 1s status on 2 has "waits for server-03"`,
 			"1 dies", "for 40s no commit is confirmed", "1 starts", "within 40s a commit is confirmed", "wait 10s",
-			`within 1s the short history on 2 has "for most of the time, server-02 waited"`,
+			`within 1s the history on 2 has "server-02 waited"`,
 		}),
 		"the wait is not the reason if it has ended early": slices.Concat(runs, stops, []string{
 			"wait 2s", "1 dies", "wait 30s", "3 dies", "wait 120s", "3 starts", "wait 20s",

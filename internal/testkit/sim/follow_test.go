@@ -67,7 +67,7 @@ func switchOver(t *testing.T, c *sim.Cluster) *sim.Host {
 	wantWords(t, statusText(t, c.Hosts[0]), "OK: mysql-server works", "server-02 follows server-01 (standby), server-03 (standby)")
 	wantWords(t, whyText(t, c.Hosts[0]), "server-02 took over because follow no longer passed on server-01",
 		"If server-02 died now, mysql-server would follow the next primary", "not the primary", "!unhealthy", "!failback", "!To do")
-	wantWords(t, pastText(t, c.Hosts[0], begin), "down 10 times", "!health")
+	wantWords(t, pastText(t, c.Hosts[0], begin), "10 outages", "!health")
 	for _, h := range c.Hosts {
 		wantWords(t, h.Log(begin), "!unhealthy", "!level=WARN")
 		if slices.ContainsFunc(h.Journal(), func(e journal.Entry) bool { return e.Event == journal.Unhealthy || e.Reason == "failover" }) {

@@ -192,7 +192,7 @@ func wantIncidents(t *testing.T, c *sim.Cluster, begin time.Time) {
 }
 
 // TestOneDirectionBlocked: a firewall blocks the packets of one host to another one. Every host names it, also these two,
-// and has the journals of both: the third host passes the requests on.
+// and has the journals of both: the third host passes the requests on. It vouches for both, so nothing moves.
 func TestOneDirectionBlocked(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		one, two := c.Hosts[0].Addr, c.Hosts[1].Addr
@@ -210,12 +210,12 @@ func TestOneDirectionBlocked(t *testing.T) {
 				t.Errorf("%s knows without measuring: %+v", h.Addr, got)
 			}
 			answer, err := h.Core().Why(t.Context(), sim.Service)
-			if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-01  released the service: server-02 is active and does not hear this host") || !strings.Contains(text, "server-02  active\n") {
+			if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-01  the daemon started") || !strings.Contains(text, "server-02  the daemon started") {
 				t.Errorf("%s explains: %v\n%s", h.Addr, err, text)
 			}
 		}
 		heal()
-		return c.Hosts[1]
+		return c.Hosts[0]
 	})
 }
 
@@ -292,7 +292,8 @@ func TestFirewallBeforeActiveHost(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					wantWords(t, past.Text(), ": 1 outage", "packets from server-02 to server-01 do not arrive", "packets from server-03 to server-01 do not arrive")
+					sum := map[bool]string{false: ": perhaps an outage", true: ": 1 outage"}[exclusive] // without a takeover, no host knows what clients got
+					wantWords(t, past.Text(), sum, "packets from server-02 to server-01 do not arrive", "packets from server-03 to server-01 do not arrive")
 				}
 			})
 		})
