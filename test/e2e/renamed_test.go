@@ -55,7 +55,9 @@ alias: [{name: %s}]
 	rename("apii")
 	expect("NXDOMAIN", warning)
 	wait(t, "why", settle, func() string { return contains(mrkmctl("why", "api.corp.example"), warning) })
-	wait(t, "the command of the remedy", settle, func() string { return contains(mrkmctl("why", "api", "--since", "24h"), "no host publishes api any more") })
+	wait(t, "the command of the remedy", settle, func() string {
+		return contains(mrkmctl("why", "api", "--since", "24h"), "no host publishes api any more")
+	})
 	rename("api")
 	expect("NOERROR", "OK: ")
 }
