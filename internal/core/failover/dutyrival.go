@@ -56,7 +56,7 @@ func (c Candidate) compareHolders(d Candidate) int {
 		compareBool(d.Drained, c.Drained), cmp.Compare(d.Company, c.Company), cmp.Compare(c.Activated, d.Activated), c.compare(d))
 }
 
-// overruled returns the latest takeover of a rival without round trips, if it came after ours; 0: there is none.
+// overruled returns the latest takeover of a rival without round trips, if it came after ours, or else 0.
 // Names and listeners lead to the latest takeover, so this node has to call its clients back.
 func (d *dutyStep) overruled() (number uint64) {
 	if d.Phase != Active || !d.self().Healthy || d.rule.Exclusive || d.rule.Follows {

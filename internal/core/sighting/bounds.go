@@ -19,7 +19,11 @@ const (
 	subjectBytes = 2 << 20
 	maxSubjects  = 10_000
 	// Of one outage or cover:
-	maxPieces, maxOpen, maxHosts, maxKeys, maxText = 64, 16, 256, 16, 512
+	maxPieces = 64
+	maxOpen   = 16
+	maxHosts  = 256
+	maxKeys   = 16
+	maxText   = 512
 	// maxSightings is how many views, and how many tests, a log has at most when it travels. It has half as many causes.
 	maxSightings = 10_000
 	// olderSightings is how many it has of the time that is stored. They explain what has harmed no client.

@@ -37,7 +37,7 @@ var ofStandbys = map[Code]Code{
 	Unheard: Unheard, CheckFailed: WaitHealth, WaitOrder: WaitOrder, Meanwhile: Meanwhile,
 }
 
-// explain gives their causes to the outages of one subject, which are in order. Each costs only what was wrong around it.
+// explain finds the causes of the outages of one subject, which are in order. Each costs only what was wrong around it.
 func (e Evidence) explain(outages []Outage) {
 	if len(outages) == 0 {
 		return
@@ -319,7 +319,7 @@ func (q inquiry) detailed(wait Sighting[Cause]) Sighting[Cause] {
 	return wait
 }
 
-// within returns the part of a cause that lies in the outage. Its length is negative if there is none.
+// within returns the part of a cause that lies in the outage. Its length is negative if the two do not overlap.
 func (q inquiry) within(c Sighting[Cause]) Sighting[Cause] {
 	c.From, c.To = latest(c.From, q.outage.From), earliest(c.To, q.outage.To)
 	return c

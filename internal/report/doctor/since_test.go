@@ -24,7 +24,7 @@ func trackOf(letters string, now time.Time) (track sighting.Track[sighting.Claim
 	return track
 }
 
-// sees gives a host its views of shop, and after a slash its tests. Its clock is ahead by some time.
+// sees sets a host's views of shop, and after a slash its tests. Its clock is ahead by some time.
 func (s *story) sees(host, letters string, ahead time.Duration) {
 	h := s.host(host)
 	now := s.Now.Add(ahead - h.FactsAge)

@@ -35,10 +35,17 @@ type slot struct {
 
 // The names of slots. A trouble has its text as the name, a wait its code, and an order its kind.
 const (
-	ofDaemon, ofPeer, ofState, ofTest = "daemon", "peer", "state", "test"
-	ofCheck, ofLink, ofCloud          = "check", "link", "cloud"
-	ofTakeover, ofCircle, ofDrain     = "takeover", "circle", "drained"
-	ofRemoval                         = "removal"
+	ofDaemon   = "daemon"
+	ofPeer     = "peer"
+	ofState    = "state"
+	ofTest     = "test"
+	ofCheck    = "check"
+	ofLink     = "link"
+	ofCloud    = "cloud"
+	ofTakeover = "takeover"
+	ofCircle   = "circle"
+	ofDrain    = "drained"
+	ofRemoval  = "removal"
 )
 
 func (s slot) isOrder() bool { return s.name == ofDrain || holds[cause.Order(s.name)] != "" }

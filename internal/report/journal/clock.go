@@ -72,7 +72,7 @@ func (c *clock) steady() time.Time {
 	return c.first.Add(c.uptime())
 }
 
-// stamp gives an entry its time by the clock of this boot. Callers hold mu.
+// stamp sets the time of an entry by the clock of this boot. Callers hold mu.
 func (j *Journal) stamp(e *Entry) {
 	if boot, booted := j.clock.read(); boot != "" && e.Boot == "" {
 		e.Stamp = Stamp{Boot: boot, Uptime: float64(e.Time.Sub(booted).Milliseconds()) / 1000}

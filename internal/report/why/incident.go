@@ -234,7 +234,7 @@ func (in *Incident) involve(hosts ...netip.Addr) {
 	}
 }
 
-// explain gives an incident its reasons, with their sentences.
+// explain sets the reasons of an incident, with their sentences.
 func (t *teller) explain(in *Incident, causes []seenCause) {
 	in.causes = causes
 	for _, c := range causes {

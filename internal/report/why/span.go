@@ -18,7 +18,7 @@ func (s span) lasts() bool          { return !s.to.Before(forever) }
 func (s span) has(t time.Time) bool { return !t.Before(s.from) && !t.After(s.to) }
 func (s span) touches(o span) bool  { return !s.from.After(o.to) && !o.from.After(s.to) }
 
-// within returns the part of the span that lies in another one. Its length is negative if there is none.
+// within returns the part of the span that lies in another one. Its length is negative if the two do not overlap.
 func (s span) within(o span) span { return span{latest(s.from, o.from), earliest(s.to, o.to)} }
 
 func (s span) widened(by time.Duration) span { return span{s.from.Add(-by), s.to.Add(by)} }

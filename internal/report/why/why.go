@@ -107,7 +107,7 @@ func (p *present) latestOn(host netip.Addr, is func(*entry) bool) *entry {
 	return last(p.entries[p.Alias], func(e *entry) bool { return e.host == host && is(e) })
 }
 
-// latestChange returns the first entry of the latest takeover, or that with which its host released the service; nil: there is none.
+// latestChange returns the first entry of the latest takeover, or that with which its host released the service, or nil.
 func (p *present) latestChange() *entry {
 	active := last(p.entries[p.Alias], (*entry).isTakeover)
 	if active == nil {

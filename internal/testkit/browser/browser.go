@@ -72,7 +72,7 @@ func (b *Browser) NewTab(t *testing.T) *Browser {
 	return tab
 }
 
-// attach gives the browser an empty tab, and returns its id.
+// attach opens an empty tab, and returns its id.
 func (b *Browser) attach(t *testing.T) (target any) {
 	t.Helper()
 	target = b.do(t, "Target.createTarget", `{"url": "about:blank"}`)["targetId"]
