@@ -10,7 +10,7 @@ export function connect() {
   const script = new URL('stream.js', import.meta.url), tabs = new BroadcastChannel(script);
   new (window.SharedWorker ?? Worker)(script);
   tabs.onmessage = ({ data }) => {
-    if (data.text) show(JSON.parse(data.text), data.heard);
+    if (data.text) show(JSON.parse(data.text), Date.now() - data.age);
     if (data.lost) model.lost = true;
     changed();
   };

@@ -2,18 +2,22 @@
 
 const tabs = new BroadcastChannel(location.href), retryAfter = 5000;
 
-// latest has the last state as text and when it came, or says that the host does not respond.
-let latest;
-const tell = news => tabs.postMessage(latest = news);
+// latest has the last state as text, or says that the host does not respond. A new tab gets it with its age.
+let latest, came;
+
+function tell(news) {
+  [latest, came] = [news, Date.now()];
+  tabs.postMessage({ ...news, age: 0 });
+}
 
 function connect() {
   const source = new EventSource('events');
-  source.onmessage = message => tell({ text: message.data, heard: Date.now() });
+  source.onmessage = message => tell({ text: message.data });
   source.onerror = () => {
     tell({ lost: true });
     if (source.readyState === EventSource.CLOSED) setTimeout(connect, retryAfter);
   };
 }
 
-tabs.onmessage = ({ data }) => data.isNew && latest && tell(latest);
+tabs.onmessage = ({ data }) => data.isNew && latest && tabs.postMessage({ ...latest, age: Date.now() - came });
 connect();
