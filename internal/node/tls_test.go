@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 
 	"murakumo/internal/config"
+	"murakumo/internal/report/why"
 	"murakumo/internal/serve/dns/dnstest"
 	"murakumo/internal/testkit/needs"
 )
@@ -54,6 +56,10 @@ func TestRestartWithWrongKey(t *testing.T) {
 		return h.Text()
 	}
 	awaitText(t, history, "DNS on server-01 is degraded")
+	awaitText(t, func() string { // the history keeps no degraded time of under a second
+		h, _ := n.History(t.Context(), "server-01", begin)
+		return fmt.Sprint(slices.ContainsFunc(h.Incidents, func(i why.Incident) bool { return i.Degraded > 2 }))
+	}, "true")
 
 	dnstest.Fatal(t, os.Rename(renewed, key))
 	awaitText(t, func() string { return ask("tcp-tls", tlsPort) }, "NOERROR")
