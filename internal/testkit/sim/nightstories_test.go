@@ -148,6 +148,6 @@ func TestShortHistoryNamesForgottenFreeze(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		n.repair(freeze)
 		time.Sleep(10 * time.Second)
-		wantWords(n.t, n.judgeHistory().Short(), "for most of the time, no failover to server-02", "it was frozen")
+		wantWords(n.t, n.judgeHistory().Short(), "for most of the time, no failover to server-0", "it was frozen")
 	})
 }

@@ -42,6 +42,7 @@ func TestPageOfManyHosts(t *testing.T) {
 		}
 		active.Break()
 		c.Within(time.Minute, "the standby takes over", func() string { return c.Settled(standby) })
+		time.Sleep(2 * time.Second) // hosts note what they see a moment later
 		second, news := look()
 		if t.Logf("a host sent %d bytes at first, and %d after a failover", whole, news); news*5 > whole {
 			t.Error("that is not much less")
