@@ -160,7 +160,7 @@ func TestClientsBlocked(t *testing.T) {
 				opened := time.Now()
 				c.Within(recovered, "up", hasState(t, active, availability.Up))
 				time.Sleep(time.Second)
-				wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), "the client-check of mysql-server fails at server-01", "!degraded")
+				wantWords(t, wantPeriod(t, c.Hosts[2], availability.Down, blocked, opened), "the client-check of mysql-server fails at server-01", "!was degraded")
 				wantTimes(t, c, begin, 0, 0, 0)
 				return active
 			})

@@ -97,7 +97,7 @@ func TestDownUntilATestSucceeds(t *testing.T) {
 				c.World.SetWays(nil)
 				opened := time.Now()
 				time.Sleep(noticed)
-				wantWords(t, wantPeriod(t, active, availability.Down, blocked, opened), "timed out", "!degraded")
+				wantWords(t, wantPeriod(t, active, availability.Down, blocked, opened), "timed out", "!was degraded")
 				return active
 			})
 		})
