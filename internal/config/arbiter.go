@@ -18,9 +18,9 @@ type Arbiter struct {
 }
 
 var arbiterKeys = []key[Arbiter]{
-	{"voters", of(func(a *Arbiter) *[]netip.Addr { return &a.Voters }, voterList), required, AtStart,
+	{"voters", of(func(a *Arbiter) *[]netip.Addr { return &a.Voters }, voterList), required, AtStart, Usual,
 		"Addresses of three or five hosts, the same on every host. Most of them must run for a takeover. Any host with the daemon can be one."},
-	{"lease", of(func(a *Arbiter) *time.Duration { return &a.Lease }, duration(2*time.Second, time.Minute)), "3", AtStart,
+	{"lease", of(func(a *Arbiter) *time.Duration { return &a.Lease }, duration(2*time.Second, time.Minute)), "3", AtStart, Usual,
 		"How long an active node may act without renewal. Another node takes over after that. With less than 3 s, a restart of the daemon that takes a second can interrupt the virtual IP."},
 }
 

@@ -24,11 +24,11 @@ type Balance struct {
 
 // balancingKeys are the keys of one entry of balancing.
 var balancingKeys = []key[Balance]{
-	{"algorithm", of(func(b *Balance) *balance.Algorithm { return &b.Algorithm }, ordinal[balance.Algorithm](balance.Names[:]...)), "random", AtReload,
+	{"algorithm", of(func(b *Balance) *balance.Algorithm { return &b.Algorithm }, ordinal[balance.Algorithm](balance.Names[:]...)), "random", AtReload, UsualAtVIP,
 		"How the addresses are ordered."},
-	{"max-ip-num", of(func(b *Balance) *int { return &b.MaxIPNum }, integer(1, math.MaxInt32)).old(), "", AtReload,
+	{"max-ip-num", of(func(b *Balance) *int { return &b.MaxIPNum }, integer(1, math.MaxInt32)).old(), "", AtReload, UsualAtVIP,
 		"Maximum number of addresses of one priority in a response; without it the `max-ip-num` of the file."},
-	{"sources", of(func(b *Balance) *[]string { return &b.Sources }, sourceNames), "", AtReload,
+	{"sources", of(func(b *Balance) *[]string { return &b.Sources }, sourceNames), "", AtReload, UsualAtVIP,
 		"Names of the clients for which the order is fixed; required for the algorithms that depend on the client."},
 }
 

@@ -51,12 +51,12 @@ var DatabaseKinds = []string{"postgres", "mysql", "redis", "program"}
 
 // serverKeys are the keys of a server that Murakumo knows.
 var serverKeys = slices.Concat([]key[Database]{
-	{"data", of(func(d *Database) *string { return &d.Data }, absolutePath), required, AtStart,
+	{"data", of(func(d *Database) *string { return &d.Data }, absolutePath), required, AtStart, Own,
 		"Data folder of the server on this host."},
 }, replicaKeys("1"), []key[Database]{
-	{"unit", of(func(d *Database) *string { return &d.Unit }, oneWord("the name of a systemd unit")), "", AtStart,
+	{"unit", of(func(d *Database) *string { return &d.Unit }, oneWord("the name of a systemd unit")), "", AtStart, Own,
 		"systemd unit of the server, if it is not the one that the distribution has for the data folder."},
-	{"may-differ", of(func(d *Database) *[]string { return &d.MayDiffer }, listing("names", "names of settings", parseExemption, tree.Text)), "", AtReload,
+	{"may-differ", of(func(d *Database) *[]string { return &d.MayDiffer }, listing("names", "names of settings", parseExemption, tree.Text)), "", AtReload, Own,
 		"What [differs on purpose](databases.md#hosts-are-compared) between this host and the others: names of settings, libraries, locales or plugins, and `pg_hba.conf`."},
 })
 
@@ -82,33 +82,33 @@ func (d *Database) reloaded(next *Database) *Database {
 
 // redisKeys are the keys of a Redis or Valkey server.
 var redisKeys = slices.Concat([]key[Database]{
-	{"config", of(func(d *Database) *string { return &d.Config }, absolutePath), required, AtStart,
+	{"config", of(func(d *Database) *string { return &d.Config }, absolutePath), required, AtStart, Own,
 		"Configuration file of the server on this host, such as `/etc/redis/redis.conf`."},
 }, replicaKeys("1"))
 
 // programKeys are the keys of a server that a program controls.
 var programKeys = slices.Concat([]key[Database]{
-	{"command", of(func(d *Database) *Command { return &d.Program }, commandLine), required, AtStart,
+	{"command", of(func(d *Database) *Command { return &d.Program }, commandLine), required, AtStart, Own,
 		"The [program that controls the server](program.md)."},
 }, replicaKeys("0"))
 
 // replicaKeys are the keys that all databases have.
 func replicaKeys(synchronous string) []key[Database] {
 	return []key[Database]{
-		{"synchronous", of(func(d *Database) *int { return &d.Synchronous }, integer(0, 4)), synchronous, AtStart,
+		{"synchronous", of(func(d *Database) *int { return &d.Synchronous }, integer(0, 4)), synchronous, AtStart, Equal,
 			"How many replicas have a transaction before its commit is confirmed. With 0, a takeover can lose confirmed transactions."},
-		{"strict", of(func(d *Database) *bool { return &d.Strict }, boolean), "false", AtStart,
+		{"strict", of(func(d *Database) *bool { return &d.Strict }, boolean), "false", AtStart, Equal,
 			"If fewer replicas than `synchronous` are left, no commit is confirmed. Otherwise those confirm that are left. " +
 				"When you switch it on while replicas are missing, it stops nothing: it counts as soon as enough follow."},
-		{"read", of(func(d *Database) *string { return &d.Read }, textBy("a name", (*loader).aliasName)), "", AtStart,
+		{"read", of(func(d *Database) *string { return &d.Read }, textBy("a name", (*loader).aliasName)), "", AtStart, Usual,
 			"Another alias, which leads to the replicas, or to the primary if there is none."},
-		{"max-lag", of(func(d *Database) *time.Duration { return &d.MaxLag }, duration(100*time.Millisecond, 24*time.Hour)), "10", AtStart,
+		{"max-lag", of(func(d *Database) *time.Duration { return &d.MaxLag }, duration(100*time.Millisecond, 24*time.Hour)), "10", AtStart, Usual,
 			"`read` leads to no replica that is behind by more than this."},
-		{"takes-over", of(func(d *Database) *bool { return &d.TakesOver }, boolean), "true", AtStart,
+		{"takes-over", of(func(d *Database) *bool { return &d.TakesOver }, boolean), "true", AtStart, Own,
 			"With `false`, this host never becomes the primary by itself, only with `mrkmctl promote`. Hosts can differ. Not for Redis or a program."},
-		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart,
+		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart, Own,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
-		{"key", databaseKeys.protects(), "", AtReload,
+		{"key", databaseKeys.protects(), "", AtReload, Equal,
 			"A [secret that only the data hosts have](database-key.md). A new database needs it. With the word `auth-key`, each host of the cluster can copy the data. " +
 				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one."},
 	}

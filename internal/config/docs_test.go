@@ -36,12 +36,12 @@ func TestReference(t *testing.T) {
 		start += strings.Index(text[start:], "\n| key |") + 1
 		end := start + strings.Index(text[start:], "\n\n") + 1
 		var w strings.Builder
-		w.WriteString("| key | default | values | meaning |\n| --- | --- | --- | --- |\n")
+		w.WriteString("| key | default | values | hosts | meaning |\n| --- | --- | --- | --- | --- |\n")
 		for _, r := range table.Keys {
 			if r.Text == "" || !strings.HasSuffix(r.Text, ".") {
 				t.Errorf("%s%s: expected a sentence, found %q", table.Under, r.Name, r.Text)
 			}
-			fmt.Fprintf(&w, "| `%s` | %s | %s | %s |\n", r.Name, cmp.Or(r.Default, "–"), r.Values, r.Text)
+			fmt.Fprintf(&w, "| `%s` | %s | %s | %s | %s |\n", r.Name, cmp.Or(r.Default, "–"), r.Values, r.Agree, r.Text)
 		}
 		if text[start:end] != w.String() && !*update {
 			t.Errorf("section %s of %s lacks what go test ./internal/config -run TestReference -update writes:\n%s", table.Section, path, onlyIn(w.String(), text[start:end]))

@@ -8,14 +8,15 @@ import (
 )
 
 // key is one row of a table of keys. It describes a key of a mapping that is read into a T. The
-// parser, mrkmctl yaml, the JSON Schema, the reference in docs/configuration.md and the reload follow
-// from it.
+// parser, mrkmctl yaml, the JSON Schema, the reference in docs/configuration.md, the reload and the
+// comparison of hosts follow from it.
 type key[T any] struct {
 	name  string
 	form  form[T]
-	def   string // the default in the form of the file; "" for none
-	takes When   // when a change takes effect
-	doc   string // for the reference and for editors
+	def   string    // the default in the form of the file; "" for none
+	takes When      // when a change takes effect
+	agree Agreement // between hosts
+	doc   string    // for the reference and for editors
 }
 
 // required is the default of a key that must have a value.

@@ -196,20 +196,20 @@ var aliasKeys = slices.Concat(recordKeys, dutyKeys)
 
 // recordKeys are those of its record.
 var recordKeys = []key[aliasEntry]{
-	{"name", of(func(a *aliasEntry) *string { return &a.Name }, textBy("a name", (*loader).aliasName)), required, AtReload,
+	{"name", of(func(a *aliasEntry) *string { return &a.Name }, textBy("a name", (*loader).aliasName)), required, AtReload, Equal,
 		"Name without `domain`. It can be a [wildcard](dns.md#wildcards), in quotes: `'*.apps'`."},
-	{"ttl", of(func(a *aliasEntry) *uint32 { return &a.TTL }, integer[uint32](0, catalog.MaxTTL)), "60", AtReload,
+	{"ttl", of(func(a *aliasEntry) *uint32 { return &a.TTL }, integer[uint32](0, catalog.MaxTTL)), "60", AtReload, Usual,
 		"Time in seconds that clients may keep the record."},
 	{"priority", of(func(a *aliasEntry) *catalog.Priority { return &a.Priority },
-		choice([]string{"master", "secondary", "backup"}, catalog.Master, catalog.Secondary, catalog.Backup)), "master", AtReload,
+		choice([]string{"master", "secondary", "backup"}, catalog.Master, catalog.Secondary, catalog.Backup)), "master", AtReload, Own,
 		"Responses contain masters and secondaries, masters first; backups only when there is neither."},
-	{"weight", of(func(a *aliasEntry) *uint16 { return &a.Weight }, integer[uint16](1, math.MaxUint16)), "100", AtReload,
+	{"weight", of(func(a *aliasEntry) *uint16 { return &a.Weight }, integer[uint16](1, math.MaxUint16)), "100", AtReload, Own,
 		"How often the record comes first among those of its priority."},
-	{"port", of(func(a *aliasEntry) *uint16 { return &a.Port }, integer[uint16](1, math.MaxUint16)), "", AtReload,
+	{"port", of(func(a *aliasEntry) *uint16 { return &a.Port }, integer[uint16](1, math.MaxUint16)), "", AtReload, Usual,
 		"Port of the service. It is published as SRV records `_NAME._tcp` and `_NAME._udp`."},
-	{"txt", of(func(a *aliasEntry) *catalog.Text { return &a.Text }, txtRecord), "", AtReload,
+	{"txt", of(func(a *aliasEntry) *catalog.Text { return &a.Text }, txtRecord), "", AtReload, Usual,
 		"TXT record of the alias."},
-	{"cname", of(func(a *aliasEntry) *string { return &a.Target }, textBy("a name", (*loader).aliasTarget)), "", AtReload,
+	{"cname", of(func(a *aliasEntry) *string { return &a.Target }, textBy("a name", (*loader).aliasTarget)), "", AtReload, Equal,
 		"The alias stands for this name. It has no address, `port` or `txt` of its own."},
 }
 

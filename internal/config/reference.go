@@ -1,6 +1,12 @@
 package config
 
-import "murakumo/internal/check/expr"
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"murakumo/internal/check/expr"
+)
 
 // Table describes the keys of a mapping, for manuals.
 type Table struct {
@@ -15,6 +21,8 @@ type KeyText struct {
 	Default string // "" for none
 	Values  string // the possible values
 	Text    string // sentences
+	Takes   When
+	Agree   Agreement
 }
 
 // Reference describes all keys.
@@ -40,18 +48,46 @@ func Reference() []Table {
 func tableOf[T any](old *Table, section, under string, keys []key[T]) Table {
 	t := Table{section, under, nil}
 	for _, k := range keys {
-		text := k.doc
-		if k.takes == AtStart {
-			text += " Takes effect after a restart."
-		}
+		text := k.text()
 		if k.form.isOld {
-			old.Keys = append(old.Keys, KeyText{under + k.name, k.def, k.form.values, text})
+			text.Name = under + k.name
+			old.Keys = append(old.Keys, text)
 		} else {
-			t.Keys = append(t.Keys, KeyText{k.name, k.def, k.form.values, text})
+			t.Keys = append(t.Keys, text)
 		}
 	}
 	return t
 }
+
+func (k key[T]) text() KeyText {
+	text := KeyText{Name: k.name, Default: k.def, Values: k.form.values, Text: k.doc, Takes: k.takes, Agree: k.agree}
+	if k.takes == AtStart {
+		text.Text += " Takes effect after a restart."
+	}
+	return text
+}
+
+// KeyAt describes the key at a path. The path has only keys, and no names of entries:
+// alias.check, alias.redis.strict, proxy.to, domain.
+func KeyAt(path string) (_ KeyText, found bool) {
+	if rest, isOld := strings.CutPrefix(path, "aliases."); isOld {
+		path = "alias." + rest
+	}
+	text, found := keysByPath()[path]
+	return text, found
+}
+
+var keysByPath = sync.OnceValue(func() map[string]KeyText {
+	var old Table
+	others := []Table{tableOf(&old, "", "alias.mysql.", serverKeys), tableOf(&old, "", "alias.redis.", redisKeys), tableOf(&old, "", "alias.program.", programKeys)}
+	all := map[string]KeyText{}
+	for _, table := range slices.Concat(Reference(), others, []Table{old}) {
+		for _, k := range table.Keys {
+			all[table.Under+k.Name] = k
+		}
+	}
+	return all
+})
 
 // Checks returns the forms of all checks that a script can call.
 func Checks() []string {

@@ -39,15 +39,15 @@ var webhookKeys = []key[Webhook]{
 		if text, ok := l.Text(v, webhookForm); ok {
 			*into = l.webhookURL(v.Item(text))
 		}
-	})), required, AtReload,
+	})), required, AtReload, Own,
 		"Where to post. Messages and logs show only its host."},
-	{"secret", signingSecret, "", AtReload,
+	{"secret", signingSecret, "", AtReload, Own,
 		"Signs each post as [Standard Webhooks](https://www.standardwebhooks.com) does: `whsec_` and base64, or a text whose bytes are the key."},
-	{"headers", of(func(w *Webhook) *[]Header { return &w.Headers }, headerList), "", AtReload,
+	{"headers", of(func(w *Webhook) *[]Header { return &w.Headers }, headerList), "", AtReload, Own,
 		"Headers to send, such as `Authorization`. They need https, except to this host."},
-	{"ca-file", of(func(w *Webhook) *string { return &w.CAFile }, certificates), "", AtReload,
+	{"ca-file", of(func(w *Webhook) *string { return &w.CAFile }, certificates), "", AtReload, Own,
 		"PEM file with the authorities that may sign the server's certificate; without it those of the system."},
-	{"timeout", of(func(w *Webhook) *time.Duration { return &w.Timeout }, duration(100*time.Millisecond, 300*time.Second)), "30", AtReload,
+	{"timeout", of(func(w *Webhook) *time.Duration { return &w.Timeout }, duration(100*time.Millisecond, 300*time.Second)), "30", AtReload, Own,
 		"Time for one attempt."},
 }
 
