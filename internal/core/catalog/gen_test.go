@@ -108,7 +108,7 @@ var kinds = []func(Record) Record{
 		return r.WithCandidate(Candidate{Undecided: true, Asynchronous: true, LastResort: true})
 	},
 	func(r Record) Record {
-		return r.WithCandidate(Candidate{Single: true, Intends: true, Overrules: 1 << 40})
+		return r.WithCandidate(Candidate{Single: true, Intends: true, Overrules: 1 << 40, Demoted: Unreached | Differs, Tried: true})
 	},
 	func(r Record) Record { r.Port = 81; return r.WithText("\x03a=b\x00") },
 	func(r Record) Record { r.Static, r.Checked = false, false; return r.WithTarget("www.example.") },

@@ -49,7 +49,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		warnings = append(warnings, control.Step{Alias: o.Alias, Text: c.label(target) + " FAILS CLIENTS as the primary: " + fails})
 	}
 	warnings = append(warnings, unfit.warning(o.Alias, target)...)
-	if o.DryRun && warnings != nil { // a preview knows only hosts that are ready
+	if n, _ := s.Candidate(target); o.DryRun && (warnings != nil || n.Demoted != 0) { // a preview knows only hosts that are ready
 		return append([]control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s", from.Label(), c.label(target))}}, warnings...), nil
 	} else if o.DryRun {
 		target, waits := c.preview(ctx, s, from.Address, target, o.To != "")
@@ -59,6 +59,7 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 		return nil, control.Errorf(control.Conflict, "%s would not come back as a replica, so nothing was moved: %s", from.Label(), loss)
 	}
 	limit := cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime)
+	defer c.waiveDemotion(ctx, s, target, limit+moveTime)()
 	if found[target].Fails != "" { // the primary yields only to a host that is ready
 		c.waive(ctx, target, waiveArgs{Alias: o.Alias, Seconds: (limit + moveTime).Seconds(), User: user})
 		defer c.waive(context.WithoutCancel(ctx), target, waiveArgs{Alias: o.Alias})
@@ -76,6 +77,8 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	s = c.service(o.Alias) // that can have taken minutes
 	if still, _, err := c.moveEnds(ctx, s, target.String(), found, false); err != nil {
 		return nil, err
+	} else if n, _ := s.Candidate(target); n.Demoted != 0 {
+		return nil, control.Errorf(control.Conflict, "nothing was moved: %s still goes last for %s", n.Label(), o.Alias)
 	} else if still.Address != from.Address {
 		return nil, control.Errorf(control.Conflict, "nothing was moved: %s has taken over %s meanwhile", still.Label(), o.Alias)
 	}
@@ -242,7 +245,7 @@ func (c *Commands) moveEnds(
 		return refuse("no other host can take over %s; mrkmctl why %s says why", s.Name, shell.Word(s.Name))
 	case !publishes:
 		return refuse("%s does not have the service %s", c.label(target), s.Name)
-	case found.onlyFails(next) && force:
+	case found.onlyFails(next) && force, isWaivable(next, force) && found[target].Fails == "":
 	case found.onlyFails(next):
 		return from, target, refuseFailing(s.Name, next, found[target].Fails)
 	case next.Readiness != roster.Ready, found[target].Fails != "":

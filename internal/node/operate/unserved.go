@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/control"
@@ -134,14 +135,21 @@ type waiveArgs struct {
 	Alias   string  `json:"alias"`
 	Seconds float64 `json:"seconds,omitempty"`
 	User    string  `json:"user,omitempty"`
+	// Demoted has the reasons to waive in place of that, for a host of any service.
+	Demoted catalog.Demotion `json:"demoted,omitempty"`
 }
 
 func (c *Commands) handleWaive(_ context.Context, from netip.Addr, args waiveArgs) call.Nothing {
-	if db := c.Duties.Database(args.Alias); db != nil && c.nonces.use(args.Nonce) {
+	lasts := time.Duration(args.Seconds * float64(time.Second))
+	switch db := c.Duties.Database(args.Alias); {
+	case !c.nonces.use(args.Nonce):
+	case args.Demoted != 0:
+		c.Duties.WaiveDemotion(args.Alias, args.Demoted, lasts)
+	case db != nil:
 		if args.Seconds > 0 {
 			c.Log.Info("database: a forced move leads to this host, which would fail clients", "alias", args.Alias, "user", args.User, "peer", from)
 		}
-		db.Waive(time.Duration(args.Seconds * float64(time.Second)))
+		db.Waive(lasts)
 	}
 	return call.Nothing{}
 }

@@ -1,0 +1,31 @@
+package operate
+
+import (
+	"context"
+	"time"
+
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/roster"
+)
+
+// This file lets a move lead to a host that goes last; see [catalog.Demotion].
+
+// isWaivable reports whether a move may lead to a host that goes last. Whether it has other faults shows only after the waiver.
+func isWaivable(n roster.Candidate, force bool) bool {
+	isAllowed := force || n.Demoted == catalog.Unreached
+	return n.Demoted != 0 && isAllowed && n.Readiness == roster.Doubtful && !n.HookFailed() && !n.Refused
+}
+
+// waiveDemotion lets the target of a move count as ready for a time. The caller has to call the result.
+func (c *Commands) waiveDemotion(ctx context.Context, s roster.Service, target catalog.Owner, lasts time.Duration) (end func()) {
+	n, _ := s.Candidate(target)
+	if n.Demoted == 0 {
+		return func() {}
+	}
+	c.waive(ctx, target, waiveArgs{Alias: s.Name, Seconds: lasts.Seconds(), Demoted: n.Demoted})
+	c.awaitView(ctx, callTimeout, func(v *catalog.View) bool {
+		now, _ := roster.ServiceOf(v, s.Name, nil).Candidate(target)
+		return now.Demoted == 0
+	})
+	return func() { c.waive(context.WithoutCancel(ctx), target, waiveArgs{Alias: s.Name, Demoted: n.Demoted}) }
+}
