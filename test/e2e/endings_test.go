@@ -35,6 +35,11 @@ alias:
 	l.active.shell(t, "echo typo >/etc/nginx/conf.d/typo.conf; ! systemctl restart nginx")
 	l.standby.prints(t, "mrkmctl status", "app is DOWN", killed, unstarted)
 	l.standby.prints(t, "mrkmctl why app --since 1h --story", killed, unstarted)
+	// Only root of that host reads the log.
+	const command, logged = "journalctl -e -u nginx.service", "unexpected end of file"
+	l.active.prints(t, "mrkmctl why app", command, "The last lines of nginx.service on this host:", logged)
+	l.standby.prints(t, "mrkmctl why app | grep -c '"+logged+"' | sed 's/^/lines: /'", "lines: 0")
+	l.standby.prints(t, "mrkmctl why app", command)
 
 	l.active.shell(t, "rm /etc/nginx/conf.d/typo.conf; systemctl start nginx")
 	l.serves(t)

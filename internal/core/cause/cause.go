@@ -92,7 +92,7 @@ var (
 	MixedActive     = define("mixed-active", "{node} describes this service in the older form, activity-check, so it takes over only if this host stops: use the same form in both files")
 	MixedExclusive  = define("mixed-exclusive", "no host can take over while both run: exclusive differs between this host and {node}; write the same in both files")
 	Last            = define("last", "{detail}, but no other host can take over now: this one stays active")
-	Circling        = define("circling", "the service moved away from this host and came back soon, so moving it does not help: it does not move by itself until {detail} after its takeover")
+	Circling        = define("circling", "the service moved away from this host and came back soon: it does not move by itself until {detail} after its takeover")
 	Half            = define("half", "clients reach this host by one family of addresses only: {detail}")
 	Refused         = define("refused", "the arbiter does not let this host become active, so other hosts go first; mrkmctl arbiter shows why")
 	Hindered        = define("hindered", "no host is active, but this one cannot take over: {detail}")

@@ -121,7 +121,7 @@ var (
 	})
 	HeldBack = Define[OfAlias](Row{
 		Code: "held-back", Kind: KindFlapping, Severity: Warning, Effect: Stops, Journaled: true,
-		Title: "{host} holds {alias} back for up to a minute", Reason: "it has moved back and forth, and that did not help",
+		Title: "{host} holds {alias} back for a while", Reason: "it has moved back and forth",
 		Remedy: "To fail over now: mrkmctl move {alias}",
 	})
 	NoActivate = Define[Hook](Row{
@@ -272,7 +272,7 @@ var (
 	DrainProlongs  = Drained.If(prolongs, Row{Remedy: "It can end the outage if you run on {host}: mrkmctl undrain{argument}"})
 	FreezeProlongs = Frozen.If(prolongs, Row{Remedy: "It can end the outage if you run on any host: mrkmctl unfreeze{argument}"})
 	PauseProlongs  = Paused.If(prolongs, Row{Remedy: "This can end the outage, if nobody works on the servers: mrkmctl resume {alias}"})
-	HoldProlongs   = HeldBack.If(prolongs, Row{Remedy: "If the service works on another host by now, this ends the outage: mrkmctl move {alias}"})
+	HoldProlongs   = HeldBack.If(prolongs, Row{Remedy: "Its check passes on another host, so this ends the outage: mrkmctl move {alias}"})
 )
 
 // OfNamesake is the argument of a problem about a host that has the name of a service.

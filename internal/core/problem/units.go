@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"maps"
 	"net/netip"
 	"time"
 
@@ -14,6 +15,14 @@ const (
 	// In a crash loop, systemd's own lines fill the few that systemctl status shows.
 	seeUnitLog = "Its messages are there: journalctl -e -u {name}"
 )
+
+// InUnit returns the problem with the unit whose end is behind it, and the way to its log.
+func (p Problem) InUnit(unit string) Problem {
+	p.Arguments = maps.Clone(p.Arguments)
+	p.Arguments["unit"], p.Arguments["name"] = unit, string(shell.Word(unit))
+	p.Remedy = "Read why {unit} has ended, on {host}: journalctl -e -u {name}. " + p.Remedy
+	return p
+}
 
 // What the units of a service do.
 var (

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/lib/clue"
+	"murakumo/internal/lib/terminal"
 )
 
 // This file reads the journal. Its disk can hang, and then journalctl does not end when it is killed.
@@ -48,6 +49,16 @@ func readJournalOrGiveUp(ctx context.Context, args ...string) []byte {
 // LinesSince returns up to 200 lines of a unit since a time, or nil as soon as ctx is done.
 func LinesSince(ctx context.Context, unit string, since time.Time) []byte {
 	return readJournalOrGiveUp(ctx, "--lines=200", sinceFlag(since), "--unit="+unit)
+}
+
+// LastLines returns the last lines that the processes of a unit have logged, each with its time. Those of systemd are left out:
+// in a crash loop, they would be all. It returns nil as soon as ctx is done.
+func LastLines(ctx context.Context, unit string, count int) (lines []string) {
+	out := readJournalOrGiveUp(ctx, "--output=short", "--no-hostname", "--lines="+strconv.Itoa(count), "_SYSTEMD_UNIT="+unit)
+	for line := range strings.Lines(string(out)) {
+		lines = append(lines, terminal.Printable(strings.TrimSuffix(line, "\n")))
+	}
+	return lines[max(0, len(lines)-count):] // an entry can have many lines
 }
 
 // lastLineSince returns the last line since a time that passes some filters of journalctl, or "".

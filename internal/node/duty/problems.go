@@ -177,7 +177,8 @@ func (x *Duty) noteFailure(why cause.Cause) {
 	if isRepair && why.Is(cause.TakeoverFailed) {
 		detail = why.Detail
 	}
-	x.failure.Store(new(row.With(problem.AliasDetail{Alias: x.name, Detail: detail, Since: time.Now()})))
+	failure := row.With(problem.AliasDetail{Alias: x.name, Detail: detail, Since: time.Now()})
+	x.failure.Store(new(x.units.withFailedUnit(failure)))
 }
 
 // noteHook keeps the failure of a hook, or forgets it.

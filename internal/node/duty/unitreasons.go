@@ -45,6 +45,16 @@ func (u *units) withLastLine(death problem.Unit) problem.Unit {
 	return death
 }
 
+// withFailedUnit adds to the failure of a duty the unit that is behind it, if one is.
+func (u *units) withFailedUnit(failure problem.Problem) problem.Problem {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.lastFailed == "" {
+		return failure
+	}
+	return failure.InUnit(u.lastFailed)
+}
+
 // awaitedPatience is how long a look may be late because it asks what a start waits for.
 const awaitedPatience = 500 * time.Millisecond
 

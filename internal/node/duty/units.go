@@ -60,6 +60,7 @@ type units struct {
 	downManner string                      // see [problem.Problem.Manner]
 	stuck      *problem.Unit               // the unit whose stop has failed
 	unstarted  unstarted
+	lastFailed string // the unit that has failed or died since the latest start began
 	lives      availability.Lives
 	lastLine   lastLine
 	sight
@@ -178,6 +179,9 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 // start makes all units run, in their order. A unit never runs on without those before it: if an
 // earlier one has died, the later ones are stopped first.
 func (u *units) start(ctx context.Context, order int, transition uint64, names []string) error {
+	u.mu.Lock()
+	u.lastFailed = ""
+	u.mu.Unlock()
 	hasStrays := u.takeOverStrays()
 	u.Started.Add(u.name, names)
 	if u.cfg.Load().Fence {
@@ -217,7 +221,7 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 		if err := u.change(ctx, problem.UnitStarting, u.disks().start, names[i]); err != nil {
 			u.mu.Lock()
 			defer u.mu.Unlock()
-			u.unstarted = unstarted{name: names[i]}
+			u.unstarted, u.lastFailed = unstarted{name: names[i]}, names[i]
 			return err
 		}
 	}

@@ -226,6 +226,7 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 				u.lives.Died(*u.down, asked)
 				u.readLastLine(ctx, unit)
 			}
+			u.lastFailed = unit.Name
 			u.died(unit.Name+": "+u.withLastLine(*u.down).Detail, !isAdded && (was == nil || was.Detail != reason))
 		}
 		break

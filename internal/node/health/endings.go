@@ -114,9 +114,10 @@ func endingsOf(ctx context.Context, refused []refusedCheck, known owners, show f
 	return all
 }
 
-func (c *Checks) endedUnit(r refusal) (unit systemd.Unit, found bool) {
-	if all := c.endings.Load(); all != nil {
-		unit, found = (*all)[r]
+// endedUnit returns the unit that had the port which the check of an alias finds closed.
+func (c *Checks) endedUnit(alias string) (unit systemd.Unit, found bool) {
+	if h, all := c.Get(alias), c.endings.Load(); h != nil && all != nil {
+		unit, found = (*all)[refusal{h.failed.Load().closedPort(), c.Worked(alias)}]
 	}
 	return unit, found
 }

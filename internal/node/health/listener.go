@@ -61,7 +61,7 @@ func (c *Checks) Failure(name string) string {
 	if failed == nil || !failed.at.Addr().IsLoopback() && !vip.IsLocal(failed.at.Addr()) {
 		return last.Error
 	}
-	if unit, found := c.endedUnit(refusal{failed.closedPort(), c.Worked(name)}); found {
+	if unit, found := c.endedUnit(name); found {
 		return fmt.Sprintf("%s (port %d belonged to %s: %s)", last.Error, failed.at.Port(), unit.Name, unit.Reason)
 	}
 	if p, found := c.users.of(failed.at, c.Worked(name)); found && p.Name != "" { // without a name, it has just ended

@@ -46,7 +46,11 @@ func (c *Checks) Problems(cfg *config.Config, past func() []journal.Entry) (all 
 			} else if h.TTL > 0 {
 				row = problem.ReportsFail
 			}
-			all = append(all, row.With(failure).Because(last.Faults))
+			p := row.With(failure).Because(last.Faults)
+			if unit, found := c.endedUnit(h.Name); found && last.Error != "" {
+				p = p.InUnit(unit.Name)
+			}
+			all = append(all, p)
 		}
 	}
 	return all

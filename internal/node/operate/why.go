@@ -47,7 +47,7 @@ func (c *Commands) Why(ctx context.Context, text string) (answer why.Answer, err
 
 // explain returns which node is active for an alias, and why.
 func (c *Commands) explain(ctx context.Context, name string) why.Answer {
-	facts := why.Facts{Alias: name, Excluded: c.Gossip.Excluded()}
+	facts := why.Facts{Alias: name, Self: c.View().Self(), Excluded: c.Gossip.Excluded()}
 	if arbiter := c.Config().Arbiter; arbiter != nil {
 		facts.Voters = arbiter.Voters
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/sighting"
+	"murakumo/internal/host/systemd"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -32,7 +34,28 @@ func explain(c *call) error {
 	if c.isDown(err) {
 		answer, err = c.explainFromFile(c.arg(0), err)
 	}
-	return showProse(c, answer, err, func(a why.Answer) string { return a.Text(time.Now()) })
+	return showProse(c, answer, err, func(a why.Answer) string { return a.Text(time.Now(), unitLogs(c.ctx, a.FailedUnits)...) })
+}
+
+// A log is shown with so many lines, if the journal has them in time: its disk can hang.
+const (
+	logLines   = 5
+	logTimeout = 2 * time.Second
+)
+
+// unitLogs returns the ends of the logs of some units of this host, but only for root.
+func unitLogs(ctx context.Context, units []string) (logs []why.UnitLog) {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+	for _, unit := range units {
+		if lines := systemd.LastLines(ctx, unit, logLines); len(lines) > 0 {
+			logs = append(logs, why.UnitLog{Unit: unit, Lines: lines})
+		}
+	}
+	return logs
 }
 
 // isDown reports whether err means that the daemon does not respond.

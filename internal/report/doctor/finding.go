@@ -42,6 +42,8 @@ type Finding struct {
 	SameOn []string `json:"same_on,omitempty"`
 	// EndsOutage reports that its remedy ends an outage at once.
 	EndsOutage bool `json:"ends_outage,omitempty"`
+	// Later reports, of a cause in a verdict, that the remedy of an earlier one is the next step.
+	Later bool `json:"later,omitempty"`
 
 	isSecondary bool // it has not begun an outage, and only keeps a host from ending it
 	effects     []effect

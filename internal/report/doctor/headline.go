@@ -57,6 +57,7 @@ func (a Assessment) News(isAbout func(availability.Subject) bool) *Verdict {
 		}
 	}
 	v.Causes = distinctCauses(causes)
+	markLater(v.Causes, harmed)
 	v.Also = a.possibleCauses(v.Causes, v.Since)
 	return v
 }
@@ -196,13 +197,29 @@ func roughly(d time.Duration) string {
 	return fmt.Sprintf("%d days", d/day)
 }
 
-// Explanation returns the lines below the headline: each proven or possible cause, and what to do about it.
+// markLater leaves each harmed subject one next step: the remedy of its first cause.
+func markLater(causes []Finding, harmed map[availability.Subject]bool) {
+	lacksStep := maps.Clone(harmed)
+	for i, f := range causes {
+		causes[i].Later = !slices.ContainsFunc(f.Harms(), func(s availability.Subject) bool { return lacksStep[s] })
+		for _, s := range f.Harms() {
+			delete(lacksStep, s)
+		}
+	}
+}
+
+// Explanation returns the lines below the headline: each proven or possible cause, with its remedy.
 func (v Verdict) Explanation() (lines []string) {
+	const next, later = "What to do: ", "If that is not enough: "
 	for _, f := range v.Causes {
-		lines = append(lines, "Cause: "+f.Cause, "What to do: "+f.Remedy)
+		label := next
+		if f.Later {
+			label = later
+		}
+		lines = append(lines, "Cause: "+f.Cause, label+f.Remedy)
 	}
 	for _, f := range v.Also {
-		lines = append(lines, "Also: "+f.Text, "What to do: "+f.Remedy)
+		lines = append(lines, "Also: "+f.Text, later+f.Remedy)
 	}
 	return lines
 }

@@ -105,7 +105,7 @@ func TestRefusedFileBesideOutage(t *testing.T) {
 		s.outcome()
 		v := Assess(s.Cluster).Verdict()
 		text := strings.Join(v.Explanation(), "\n")
-		if len(v.Causes) != 1 || strings.Contains(text, "\nAlso: "+host+" keeps its previous configuration: typo\nWhat to do: Unless") != want {
+		if len(v.Causes) != 1 || strings.Contains(text, "\nAlso: "+host+" keeps its previous configuration: typo\nIf that is not enough: Unless") != want {
 			t.Errorf("%s: %s", host, text)
 		}
 	}

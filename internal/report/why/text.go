@@ -9,13 +9,20 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/shell"
+	"murakumo/internal/lib/terminal"
 )
 
 // shownEvents is how many events Text prints.
 const shownEvents = 25
 
+// UnitLog is the end of the log of one of [Answer.FailedUnits].
+type UnitLog struct {
+	Unit  string
+	Lines []string
+}
+
 // Text returns the explanation for people: the present, what to do, and then the past. now is the time at which it was made.
-func (a Answer) Text(now time.Time) string {
+func (a Answer) Text(now time.Time, logs ...UnitLog) string {
 	var b strings.Builder
 	once := newErrorOnce(a.Findings, a.Events)
 	for _, s := range a.opening(now) {
@@ -27,6 +34,9 @@ func (a Answer) Text(now time.Time) string {
 			once.note(p)
 			b.WriteString("  " + a.pointingBelow(p) + "\n")
 		}
+	}
+	for _, log := range logs {
+		fmt.Fprintf(&b, "\nThe last lines of %s on this host:\n  %s\n", terminal.Printable(log.Unit), strings.Join(log.Lines, "\n  "))
 	}
 	if len(a.Nodes) > 0 {
 		b.WriteString("\nHosts:\n")

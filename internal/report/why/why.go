@@ -17,6 +17,7 @@ import (
 	"net/netip"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -29,6 +30,7 @@ import (
 // Facts are what is known about an alias.
 type Facts struct {
 	Alias      string
+	Self       netip.Addr // the host that explains
 	Now        time.Time
 	Assessment doctor.Assessment
 	Voters     []netip.Addr
@@ -56,6 +58,8 @@ type Answer struct {
 	Problems []string         `json:"problems"`
 	Events   []Event          `json:"events"` // the oldest first
 	Nodes    []About          `json:"nodes"`
+	// FailedUnits are those of the host that answers. Their logs can have secrets, so only mrkmctl reads them, for root.
+	FailedUnits []string `json:"failed_units,omitempty"`
 	// Incidents are the latest ones of another subject, the oldest first.
 	Incidents []Incident `json:"incidents,omitempty"`
 }
@@ -93,8 +97,19 @@ func Explain(f Facts) Answer {
 		a.Next = next.Address
 	}
 	p.summarize()
-	a.News, a.Summary = p.news, p.summary
+	a.News, a.Summary, a.FailedUnits = p.news, p.summary, failedUnits(p.findings, f.Self)
 	return a
+}
+
+// failedUnits returns the units of a host to whose logs the findings refer.
+func failedUnits(findings []doctor.Finding, host netip.Addr) (units []string) {
+	for _, f := range findings {
+		unit := f.Arguments["unit"]
+		if unit != "" && f.IsOn(host) && strings.Contains(f.Remedy, "journalctl") && !slices.Contains(units, unit) {
+			units = append(units, unit)
+		}
+	}
+	return units
 }
 
 // report returns what a host has reported; it is empty if the host was not asked.
