@@ -212,6 +212,9 @@ func TestDutyLargerSideStays(t *testing.T) {
 		f.mute(holder.id, true)
 		f.deafen(holder.id)
 		f.run(6 * time.Second)
+		if f.nodes[0].company(f) <= holder.company(f) {
+			t.Skip("so many packets in a row were lost that the successor was alone, too")
+		}
 		clear(f.cut)
 		staysCut := rapid.Bool().Draw(t, "stays cut")
 		f.cut[[2]int{0, holder.id}], f.cut[[2]int{holder.id, 0}] = staysCut, staysCut
