@@ -68,6 +68,7 @@ func (n *Node) listeners() (all []doctor.Listener) {
 			l.Backends = append(l.Backends, doctor.Backend{
 				Address: b.Addr, Name: b.Name, Backup: b.Backup, Status: b.Status, Error: b.Why, Open: b.Active,
 				Ready: isUp(b) && b.PassesCheck() && b.Weight > 0, PassedAgo: secondsSince(b.PassedAt), FailingFor: secondsSince(b.FailingSince),
+				Weightless: b.Weight == 0, AwaitsCheck: b.AwaitsCheck, Unverified: b.IsUnverified(), OtherRole: b.HasOtherRole(),
 			})
 		}
 		all = append(all, l)

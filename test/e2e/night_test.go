@@ -65,7 +65,7 @@ var incidents = []incident{
 	{
 		name: "forgotten drain", cause: func(t *testing.T, n *night) func() {
 			n.hosts[1].mrkmctl(t, "--drain", "--reason", "kernel update")
-			return func() { n.hosts[1].mrkmctl(t, "--undrain") }
+			return func() { n.hosts[1].mrkmctl(t, "--undrain", "--no-wait") }
 		}, alias: "web",
 		page: "server-02 is drained by root: kernel update … run on server-02: mrkmctl undrain",
 		why:  "web has been active on server-01 … If server-01 died now, server-03 would take over … server-02 is drained by root: kernel update. To end that, run on server-02: mrkmctl undrain",

@@ -302,7 +302,7 @@ func moveBehindClient(t *testing.T, c *mixedCluster, m *mishap) {
 	time.Sleep(5*time.Second + m.lasts/2)
 	join()
 	for _, name := range holders {
-		c.hostNamed(name).mrkmctl(t, "undrain", m.alias)
+		c.hostNamed(name).mrkmctl(t, "undrain", "--no-wait", m.alias)
 	}
 }
 
@@ -408,7 +408,7 @@ func deleteAddresses(t *testing.T, _ *mixedCluster, m *mishap) { m.host.flushAli
 func drainHost(t *testing.T, _ *mixedCluster, m *mishap) {
 	m.host.mrkmctl(t, "drain")
 	time.Sleep(m.lasts)
-	m.host.mrkmctl(t, "undrain")
+	m.host.mrkmctl(t, "undrain", "--no-wait")
 }
 
 func moveAlias(t *testing.T, _ *mixedCluster, m *mishap) { m.host.mrkmctl(t, "move", m.alias) }

@@ -84,6 +84,19 @@ func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	return h
 }
 
+// DrainedAddresses returns the published addresses of the hosts that are drained as a whole, also while they are away.
+func DrainedAddresses(v *catalog.View) map[netip.Addr]bool {
+	all := map[netip.Addr]bool{}
+	for _, h := range Hosts(v, nil) {
+		if h.AllDrained && h.Status != catalog.Removed && !h.Replaced {
+			for _, a := range append(addressesOf(v, h), h.Address) {
+				all[a] = true
+			}
+		}
+	}
+	return all
+}
+
 // addressesOf returns those that a host publishes under its name.
 func addressesOf(v *catalog.View, h Host) (all []netip.Addr) {
 	for _, e := range originsOf(v, h) {

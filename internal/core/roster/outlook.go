@@ -24,8 +24,6 @@ type Outlook struct {
 	Uncounted bool
 	// ActiveStays reports that the active host is not among the lost ones. It may serve nobody, but their loss moves nothing.
 	ActiveStays bool
-	// Listener would have no backend that works, although other hosts pass their own checks; nil: there is no such listener.
-	Listener *Listener
 }
 
 // Outcome is whether a service keeps an active host, and why not.
@@ -152,6 +150,17 @@ func (d Data) isConfirmedBy(c Candidate) bool {
 	return c.IsAlive() && slices.Contains(d.Confirming, c.Address)
 }
 
+// AwaitsReplica reports whether another data host cannot go until the primary counts on this standby.
+func (s Service) AwaitsReplica(c Candidate) bool {
+	d := s.Data
+	if c.HasDuty() || c.Asynchronous || c.LastResort {
+		return false
+	}
+	isAwaited := slices.ContainsFunc(d.Awaited, func(h Host) bool { return h.Address == c.Address })
+	lacksSpare := d.StrictAcks > 0 && len(d.Confirming) <= d.StrictAcks
+	return d.OnlyCopy || isAwaited || lacksSpare && !d.isConfirmedBy(c)
+}
+
 // Failover returns what becomes of the service if its active host dies now. Without an active
 // host, it returns who takes over now.
 func (s Service) Failover() Outlook {
@@ -197,20 +206,17 @@ func (s Service) Needs(host netip.Addr, gone []netip.Addr) (Outlook, bool) {
 	switch {
 	case o.WritesWait && s.Data.isConfirmedBy(own): // also if it could not take over
 		return o, true
-	case !isCandidate || !own.works():
+	case !isCandidate || !own.Works():
 		return o, false
 	case o.WritesWait:
 		return o, !own.Asynchronous
 	}
-	if l, found := s.listenerNeeding(own, gone); found && o.Survives() {
-		return Outlook{Outcome: NoHost, Listener: &l}, true
-	}
 	return o, !o.Survives() && slices.ContainsFunc(s.Candidates, mayStandIn)
 }
 
-// works reports whether the host serves clients, or could. The table calls a host unhealthy that
+// Works reports whether the host serves clients, or could. The table calls a host unhealthy that
 // is drained or never takes over.
-func (c Candidate) works() bool {
+func (c Candidate) Works() bool {
 	isHeldBack := c.IsAlive() && (c.Drained || c.Reserved)
 	return c.Serves() && c.Healthy || c.Readiness >= Doubtful || isHeldBack && !c.Broken
 }

@@ -45,6 +45,13 @@ func (q Quorum) Indispensable() []Voter {
 // HasSpare reports whether the quorum holds without any one voter.
 func (q Quorum) HasSpare() bool { return q.Holds() && len(q.Indispensable()) == 0 }
 
+// Awaits reports whether a host is a voter that does not vote, although enough others do to make a quorum with it.
+func (q Quorum) Awaits(host netip.Addr) bool {
+	missing := q.Missing()
+	isMissing := slices.ContainsFunc(missing, func(v Voter) bool { return v.Address == host })
+	return isMissing && 2*(len(missing)-1) < len(q)
+}
+
 // hasVoteOf reports whether a host is a voter that votes.
 func (q Quorum) hasVoteOf(host netip.Addr) bool {
 	return slices.ContainsFunc(q, func(v Voter) bool { return v.Address == host && v.Votes })

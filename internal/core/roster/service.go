@@ -25,8 +25,6 @@ type Service struct {
 	Stuck  bool
 	Quorum Quorum // of an exclusive service
 	Data   Data   // of a replicated database
-	// Impaired are the listeners that lead to it, and have a backend that fails.
-	Impaired []Listener
 }
 
 // Candidate is what one host does for a service. Of a host that is not alive, it is the last news.

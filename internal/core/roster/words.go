@@ -79,8 +79,6 @@ func (o Outlook) Text() string {
 		return "would have no quorum (" + MissingVoters(o.Missing) + ")"
 	case o.Outcome == NoQuorum:
 		return "would have no quorum"
-	case o.Listener != nil:
-		return "would have no host that works for the listener " + o.Listener.Name + " on " + o.Listener.Host.Label()
 	case o.Uncounted:
 		return "would have only hosts that are drained or have not answered"
 	case o.Outcome == NoHost:

@@ -72,6 +72,7 @@ func resultOf(name string, begin time.Time, took time.Duration, err error) contr
 		v.Result, v.Error = "unknown", err.Error()
 	case err != nil:
 		v.Result, v.Error, v.Primary = "bad", err.Error(), errors.Is(err, check.ErrPrimary)
+		v.Replica = errors.Is(err, check.ErrReplica)
 		if v.Faults = problem.FaultsIn(err); errors.Is(err, check.ErrTakenOut) {
 			v.Faults = problem.TakenOut.With(problem.None{})
 		}

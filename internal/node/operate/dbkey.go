@@ -26,6 +26,8 @@ func (c *Commands) refuseOrder(o control.Order) error {
 	switch {
 	case o.Action == control.Drain, o.Action == control.Undrain, o.Action == control.TestFence: // they change only this host
 		return nil
+	case o.Action == control.Ready, o.Action == control.ReadyToStop:
+		return nil
 	case o.Action == control.Resume && isPausedHere: // it had the database once, and only it can end its own pause
 		return nil
 	case o.Alias != "":

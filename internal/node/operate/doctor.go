@@ -64,7 +64,7 @@ func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Dia
 	}
 	a := doctor.Assess(cluster)
 	d := doctor.NewDiagnosis(a.Findings(), nodes)
-	d.Needed = a.Needing(c.View().Self())
+	d.Needed, d.NotReady = a.Needing(c.View().Self()), a.Lacks(c.self(c.drainedAt()))
 	if news := a.ClusterNews(); news != nil {
 		d.Headline = news.Headline(time.Now())
 	}

@@ -95,7 +95,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	c.Duties.Know(&r.Facts)
 	statics := c.checkedStatics()
 	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
-	r.ResolverOf = c.dnsAliases()
+	r.ResolverOf, r.Addresses = c.dnsAliases(), c.interfaceAddresses()
 	occupied := slices.Sorted(maps.Keys(c.occupied()))
 	r.Occupied = occupied[:min(len(occupied), maxHarms)]
 	r.Checked, r.Unchecked = byCheck(cfg)
@@ -112,6 +112,9 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	for _, d := range cfg.Duties {
 		if d.Preempt > 0 && len(r.Preempting) < maxHarms {
 			r.Preempting = append(r.Preempting, d.Name)
+		}
+		if startsSomething(d) && len(r.Starting) < maxProblems {
+			r.Starting = append(r.Starting, d.Name)
 		}
 	}
 	r.StartingNothing = startingNothing(cfg.Duties, r.Listeners)
@@ -179,12 +182,16 @@ func startingNothing(duties []config.Duty, listeners []doctor.Listener) (all []s
 		}
 	}
 	for _, d := range duties {
-		startsSomething := len(d.Units) > 0 || len(d.OnActivate) > 0 || d.Database != nil || d.Follows
-		if testsListener[d.Name] && !startsSomething && len(all) < maxHarms {
+		if testsListener[d.Name] && !startsSomething(d) && len(all) < maxHarms {
 			all = append(all, d.Name)
 		}
 	}
 	return all
+}
+
+// startsSomething reports whether a server can start, or change its role, when a host takes a service over.
+func startsSomething(d config.Duty) bool {
+	return len(d.Units) > 0 || len(d.OnActivate) > 0 || d.Database != nil || d.Follows
 }
 
 // sparedNames returns [doctor.Hold.Spared] for the drain of an alias, or of all ("").

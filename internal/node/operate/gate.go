@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
@@ -16,6 +17,9 @@ import (
 // need a moment to follow the primary that the drain has made.
 const gateTime, gatePause = 3 * time.Second, 500 * time.Millisecond
 
+// listenerTime is enough for two checks of a backend at the default check-interval.
+const listenerTime = 15 * time.Second
+
 // doNotStop begins each refusal.
 const doNotStop = "DO NOT STOP THIS HOST: "
 
@@ -23,17 +27,74 @@ const doNotStop = "DO NOT STOP THIS HOST: "
 // ends here. Call it after the drain is stored: of two hosts that are drained at the same time,
 // at least one then sees the drain of the other.
 func (c *Commands) refuseStop(ctx context.Context, steps []control.Step) []control.Step {
-	begin := time.Now()
-	failsAnyway := hasFailed(steps)
-	for {
-		refusals := refusalsOf(c.assessSince(ctx, begin), steps)
-		if len(refusals) == 0 || failsAnyway || time.Since(begin) >= gateTime {
-			return append(steps, refusals...)
+	limit := gateTime
+	if hasFailed(steps) {
+		limit = 0
+	}
+	judge := func(a doctor.Assessment) []control.Step { return refusalsOf(a, steps) }
+	return append(steps, c.awaitGate(ctx, limit, judge, func([]control.Step) {})...)
+}
+
+// hasStartedServer reports whether this host is active for a service whose takeover starts a server.
+func (c *Commands) hasStartedServer() bool {
+	return slices.ContainsFunc(c.Config().Duties, func(d config.Duty) bool {
+		me, _ := c.service(d.Name).Candidate(c.View().Self())
+		return me.HasDuty() && startsSomething(d)
+	})
+}
+
+// awaitListeners lets listeners with fixed backends find a server that a drain has just started on another host.
+func (c *Commands) awaitListeners(ctx context.Context) {
+	judge := func(a doctor.Assessment) (open []control.Step) {
+		for _, o := range a.Needing(a.Own()) {
+			if o.Service == "" {
+				open = append(open, control.Step{Text: o.Subject() + " " + o.Text})
+			}
 		}
+		return open
+	}
+	if len(judge(c.Assess(ctx))) > 0 {
+		c.awaitGate(ctx, listenerTime, judge, tellWaiting(ctx))
+	}
+}
+
+// refuseByClients returns the refusals that follow from the client checks of this host's services.
+func (c *Commands) refuseByClients(ctx context.Context) []control.Step {
+	return append(c.refuseLostVIPs(), c.confirmByClients(ctx)...)
+}
+
+// awaitSpare is the order ReadyToStop: the gate of a drain, without the drain.
+func (c *Commands) awaitSpare(ctx context.Context, o control.Order) []control.Step {
+	judge := func(a doctor.Assessment) []control.Step {
+		return append(refusalsOf(a, nil), c.refuseByClients(ctx)...)
+	}
+	if refusals := c.awaitGate(ctx, o.Limit(), judge, tellWaiting(ctx)); len(refusals) > 0 {
+		return refusals
+	}
+	return []control.Step{{Text: "the cluster can do without this host"}}
+}
+
+// awaitGate looks at the cluster until judge has no objection, or the limit is over. It returns the
+// last objections, and passes the earlier ones to tell. A host that does not answer delays it for gateTime at most.
+func (c *Commands) awaitGate(
+	ctx context.Context, limit time.Duration, judge func(doctor.Assessment) []control.Step, tell func([]control.Step),
+) []control.Step {
+	begin := time.Now()
+	for objected := begin; ; {
+		a := c.assessSince(ctx, begin)
+		open := judge(a)
+		if len(open) > 0 {
+			objected = time.Now()
+		}
+		passes := len(open) == 0 && (a.HaveAllAnswered() || time.Since(objected) >= gateTime)
+		if passes || time.Since(begin) >= limit {
+			return open
+		}
+		tell(open)
 		select {
 		case <-time.After(gatePause):
 		case <-ctx.Done():
-			return append(steps, refusals...)
+			return open
 		}
 	}
 }
@@ -60,9 +121,9 @@ func refusalsOf(a doctor.Assessment, steps []control.Step) (refusals []control.S
 		refusals = append(refusals, control.Step{Text: text, Failed: true})
 	}
 	for _, o := range a.Needing(a.Own()) {
-		saysSo := o.Outcome == roster.NoHost.String() && slices.Contains(steps, staysHere(o.Service))
+		saysSo := o.Outcome == roster.NoHost.String() && o.Listener == "" && slices.Contains(steps, staysHere(o.Service))
 		if !saysSo {
-			text := doNotStop + "without it, " + o.Service + " " + o.Text
+			text := doNotStop + "without it, " + o.Subject() + " " + o.Text
 			refusals = append(refusals, control.Step{Alias: o.Service, Text: text, Failed: true})
 		}
 	}

@@ -74,6 +74,9 @@ type Options struct {
 // Commands carries out the commands of operators.
 type Commands struct {
 	Options
+	// Reloads counts those under way. systemctl reload does not wait for them.
+	Reloads atomic.Int32
+
 	nonces    nonces
 	others    factsCache
 	late      lateFacts

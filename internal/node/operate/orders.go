@@ -202,6 +202,10 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 			}
 		}
 		return []control.Step{{Alias: o.Alias, Text: "this host may become active again"}}, nil
+	case control.Ready:
+		return c.awaitOwnReadiness(ctx, o)
+	case control.ReadyToStop:
+		return c.awaitSpare(ctx, o), nil
 	case control.Move:
 		return c.move(ctx, o, user, time.Now(), c.unfitFinder(ctx)(o.Alias))
 	case control.Restart:
@@ -218,9 +222,13 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 
 // drain drains this host. If that is for all services, a step fails for each one that needs it.
 func (c *Commands) drain(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
+	movesServer := !o.DryRun && c.hasStartedServer()
 	steps, err := c.drainNode(ctx, o, user, details)
 	if err == nil && o.Alias == "" {
-		steps = c.refuseStop(ctx, slices.Concat(steps, c.refuseLostVIPs(), c.confirmByClients(ctx)))
+		if movesServer && !hasFailed(steps) {
+			c.awaitListeners(ctx)
+		}
+		steps = c.refuseStop(ctx, append(steps, c.refuseByClients(ctx)...))
 	}
 	return steps, err
 }

@@ -12,8 +12,8 @@ import (
 	"murakumo/internal/report/doctor"
 )
 
-// This file keeps planned moves of a working service away from standbys whose tested listener would serve nobody.
-// The table does not show that, so a failover does not look at it.
+// This file keeps planned moves of a working service away from standbys that are not ready, as without a
+// listener. The table does not show that, so a failover does not look at it.
 
 // unfitHosts are such standbys of one service, each with its problem.
 type unfitHosts map[netip.Addr]string
@@ -21,12 +21,7 @@ type unfitHosts map[netip.Addr]string
 // unfitFinder returns a function that finds those of a service. It asks the other hosts at most once.
 func (c *Commands) unfitFinder(ctx context.Context) func(alias string) unfitHosts {
 	assess := sync.OnceValue(func() doctor.Assessment { return c.Assess(ctx) })
-	return func(alias string) unfitHosts {
-		if d := c.Config().Duty(alias); d != nil && d.ClientCheck == nil {
-			return nil
-		}
-		return assess().Unfit(alias)
-	}
+	return func(alias string) unfitHosts { return assess().Unfit(alias) }
 }
 
 // standby is like [roster.Service.Standby], but returns an unfit host only if no other one is ready. Without

@@ -48,11 +48,11 @@ func parseThreshold(word string) (threshold, error) {
 }
 
 // judge returns an error unless the findings prove that no problem reaches the threshold.
-// A service that needs this host counts as a warning.
+// A service that needs this host counts as a warning, and so does a host that is not ready.
 func (t threshold) judge(d doctor.Diagnosis) error {
 	switch all := d.Findings; {
 	case t == 0:
-	case len(d.Needed) > 0 && problem.Severity(t) <= problem.Warning:
+	case len(d.Needed)+len(d.NotReady) > 0 && problem.Severity(t) <= problem.Warning:
 		return errProblem
 	case slices.ContainsFunc(all, func(f doctor.Finding) bool { return f.Severity() >= problem.Severity(t) }):
 		return errProblem

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,8 +28,12 @@ func giveOrder(c *call) error {
 
 // sendOrder prints what an order waits for, and then what it did.
 func (c *call) sendOrder(o control.Order) error {
-	ctx := control.WithProgress(c.ctx, func(s control.Step) { c.note(strings.TrimSuffix(stepsText([]control.Step{s}, false), "\n")) })
-	return c.printSteps(c.client.Order(ctx, o))
+	return c.printSteps(c.client.Order(c.withProgress(), o))
+}
+
+// withProgress returns a context whose orders print what they wait for.
+func (c *call) withProgress() context.Context {
+	return control.WithProgress(c.ctx, func(s control.Step) { c.note(strings.TrimSuffix(stepsText([]control.Step{s}, false), "\n")) })
 }
 
 // orderDatabase gives an order about the data of this host. The word of the command is the order.

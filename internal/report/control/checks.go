@@ -33,6 +33,8 @@ type CheckResult struct {
 	Faults problem.Faults `json:"faults,omitempty"`
 	// Primary reports that it failed because the database is a primary, and the check expects a replica.
 	Primary bool `json:"primary,omitempty"`
+	// Replica reports the reverse. It stays on its host.
+	Replica bool `json:"-"`
 }
 
 // Succeeded reports whether the check found the service working.

@@ -17,6 +17,7 @@ type Order struct {
 	To     string `json:"to,omitempty"`    // the node that a move leads to; "": the next one
 	// Seconds is how long a drain or freeze lasts; 0: until an operator ends it.
 	// With a move, it is how long the primary of a database may wait for a replica.
+	// With Ready and ReadyToStop, it is how long they wait; 0: they look once.
 	Seconds float64 `json:"seconds,omitempty"`
 	Reason  string  `json:"reason,omitempty"`
 	// Plan is that of a dry run of Replace. The order is refused if it would do something else by now.
@@ -47,11 +48,14 @@ func stepsOf(steps []Step) ordersResponse { return ordersResponse{append([]Step{
 // orderTimeout is how long an order may take: two hooks have to end.
 const orderTimeout = 3 * time.Minute
 
+// Limit returns Seconds as a duration.
+func (o Order) Limit() time.Duration { return time.Duration(o.Seconds * float64(time.Second)) }
+
 // timeout returns how long this order may take. Each step of a restart, a replacement or a test has a limit of its own.
 func (o Order) timeout() time.Duration {
 	switch o.Action {
-	case Move:
-		return orderTimeout + time.Duration(o.Seconds*float64(time.Second))
+	case Move, Ready, ReadyToStop:
+		return orderTimeout + o.Limit()
 	case Restart, Replace, TestFence:
 		return 24 * time.Hour
 	}
@@ -85,7 +89,11 @@ func (o *Order) check() error {
 		o.Alias = name
 	}
 	switch o.Action {
-	case Drain, Undrain, Freeze, Unfreeze:
+	case Drain, Undrain, Freeze, Unfreeze, Ready:
+	case ReadyToStop:
+		if o.Alias != "" {
+			return Errorf(Invalid, "ready-to-stop is about the whole host: give no alias")
+		}
 	case TestFence:
 		if o.Alias != "" || o.Seconds != 0 {
 			return Errorf(Invalid, "test-fence resets the whole host: give neither an alias nor seconds")
@@ -98,7 +106,7 @@ func (o *Order) check() error {
 			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl resume %s", shell.Word(o.Alias))
 		}
 	default:
-		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume, restart, replace or test-fence, found %q", o.Action)
+		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume, restart, replace, test-fence, ready or ready-to-stop, found %q", o.Action)
 	}
 	if o.Force && o.Action != Pause && (o.Action != Move || o.To == "") {
 		return Errorf(Invalid, "force: only for a pause, or for a move to a host that you name, as in mrkmctl move NAME HOST --force")

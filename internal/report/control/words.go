@@ -53,6 +53,9 @@ const (
 	Pause    Action = "pause"
 	Resume   Action = "resume"
 	Restart  Action = "restart"
+	// Ready waits until this host is ready, and ReadyToStop until the cluster can do without it. Both change nothing.
+	Ready       Action = "ready"
+	ReadyToStop Action = "ready-to-stop"
 	// Replace makes the data of this host replace those of a database, and ends its pause.
 	Replace Action = "replace"
 	// TestFence lets the watchdog reset this host.

@@ -78,6 +78,8 @@ type Assessment struct {
 	indexed  aliasIndex[Finding]
 	quiet    []Finding // see problem.Quiet
 	now      time.Time
+
+	justStarted bool // see [Cluster.JustStarted]
 }
 
 // Member returns a host with what it has told. Of an address that is no member, it returns the zero value.
@@ -86,7 +88,7 @@ func (a Assessment) Member(address netip.Addr) Host { return *cmp.Or(a.members[a
 // Assess returns what is wrong with a cluster.
 func Assess(c Cluster) Assessment {
 	x := search{Cluster: c, hosts: map[netip.Addr]*Host{}}
-	a := Assessment{members: x.hosts, now: c.Now}
+	a := Assessment{members: x.hosts, now: c.Now, justStarted: c.JustStarted}
 	for i := range c.Hosts {
 		h := &c.Hosts[i]
 		if x.hosts[h.Address] = h; h.Own {
@@ -205,9 +207,7 @@ type effect struct {
 	harms availability.Subject // whose clients notice it; zero: nobody's
 	// keepsTurn reports that only reports have this doubt, and failovers ignore it.
 	keepsTurn bool
-	// failsTests reports that the client check of the alias would fail at that host.
-	failsTests bool
-	endsVote   bool // see [problem.Row.EndsVote]
+	endsVote  bool // see [problem.Row.EndsVote]
 }
 
 func (x *search) add(all ...problem.Problem) {

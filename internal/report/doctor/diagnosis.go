@@ -18,6 +18,8 @@ type Diagnosis struct {
 	Nodes    []Node    `json:"nodes"`
 	// Needed has the services that need the host that asks; see [Assessment.Needing].
 	Needed []Outlook `json:"needed,omitempty"`
+	// NotReady has what that host lacks; see [Assessment.Lacks].
+	NotReady []Lack `json:"not_ready,omitempty"`
 }
 
 // Node is a host with its report, as the API shows it.
@@ -80,8 +82,15 @@ func (d Diagnosis) Text() string {
 			parts = append(parts, text)
 		}
 	}
-	if len(d.Findings) == 0 {
+	if len(d.Findings) == 0 && len(d.NotReady) == 0 {
 		parts = []string{"Nothing is wrong.\n"}
+	}
+	if len(d.NotReady) > 0 {
+		text := "This host is not ready:\n"
+		for _, l := range d.NotReady {
+			text += "  " + l.String() + "\n"
+		}
+		parts = append(parts, text)
 	}
 	if len(d.Needed) > 0 {
 		heading := "Do not stop this host. Without it"

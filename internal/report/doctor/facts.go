@@ -31,6 +31,8 @@ type Facts struct {
 	Preempting []string `json:"preempting,omitempty"`
 	// StartingNothing are the aliases whose client checks test a listener, and whose takeover runs no unit, hook or database there.
 	StartingNothing []string `json:"starting_nothing,omitempty"`
+	// Starting are the aliases whose takeover can start or promote a server there. It can lack some.
+	Starting []string `json:"starting,omitempty"`
 	// Occupied is the part of [availability.Sight.Occupied] that the host has found.
 	Occupied []string `json:"occupied,omitempty"`
 	// Lost are the duties that left this host in the last quarter of an hour because something failed.
@@ -50,6 +52,8 @@ type Facts struct {
 	// Hearing reports of other hosts whether their heartbeats arrive. It lacks living hosts from which
 	// this one expects none.
 	Hearing map[netip.Addr]bool `json:"hearing,omitzero"`
+	// Addresses are those of its interfaces, by which a backend is known to be on it. It can lack some.
+	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// Listeners are those of the host's load balancer.
 	Listeners []Listener `json:"listeners,omitempty"`
 	// Resolver reports that the host is meant to serve DNS.

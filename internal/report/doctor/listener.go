@@ -44,6 +44,16 @@ type Backend struct {
 	// They are in seconds, since the clocks of hosts differ.
 	PassedAgo  float64 `json:"passed_ago,omitempty"`
 	FailingFor float64 `json:"failing_for,omitempty"`
+
+	// Earlier releases send none of the remaining fields.
+
+	Weightless bool `json:"weightless,omitempty"`
+	// AwaitsCheck reports that the check of the present configuration has no result yet.
+	AwaitsCheck bool `json:"awaits_check,omitempty"`
+	// Unverified reports that Error is only about its certificate. It gets clients all the same.
+	Unverified bool `json:"unverified,omitempty"`
+	// OtherRole reports that its check has found a replica in place of a primary, or the reverse.
+	OtherRole bool `json:"other_role,omitempty"`
 }
 
 // isAt reports whether the listener gets the clients of another one, whose address is a virtual IP.
@@ -124,7 +134,7 @@ func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 		f := x.found[len(x.found)-1]
 		f.isTested = slices.Contains(l.TestedBy, s.Name)
 		if f.isTested && c.Role == roster.Standby {
-			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: h.Address, alias: s.Name, keepsTurn: true, failsTests: true})
+			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: h.Address, alias: s.Name, keepsTurn: true})
 		}
 	}
 }

@@ -156,7 +156,6 @@ func (x *search) standbysAtLoopback() {
 
 // standbysWithoutListener takes the readiness from the standbys of a service whose client check tests a listener
 // that lacks its port or a backend there. A backend on the standby itself may start with the takeover, if that starts anything.
-// A hook may free the port, so planned moves avoid a host only for backends on other machines.
 func (x *search) standbysWithoutListener() {
 	for _, f := range x.found {
 		lacksPort := f.Code == problem.NotListening.Code
@@ -178,30 +177,10 @@ func (x *search) standbysWithoutListener() {
 			startsNothing := slices.Contains(cmp.Or(x.hosts[f.Host], &Host{}).Facts.StartingNothing, s.Name)
 			staysWithout := len(backends) > 0 && startsNothing && !slices.ContainsFunc(backends, isAtVIP)
 			if c.Role == roster.Standby && (lacksPort || lacksBackend || staysWithout) {
-				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true, failsTests: !lacksPort && lacksBackend})
+				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
 			}
 		}
 	}
-}
-
-// Unfit returns the standbys of a service that is up at which its client check would fail, each with the text of its problem.
-func (a Assessment) Unfit(alias string) map[netip.Addr]string {
-	s, _ := a.Service(alias)
-	if s.State != availability.Up {
-		return nil
-	}
-	all := map[netip.Addr]string{}
-	for _, f := range slices.Concat(a.findings, a.quiet) {
-		for _, e := range f.effects {
-			if !e.failsTests || e.alias != alias {
-				continue
-			}
-			if c, _ := s.Candidate(e.host); !c.Reserved {
-				all[e.host] = cmp.Or(all[e.host], f.Text)
-			}
-		}
-	}
-	return all
 }
 
 // usesResolver reports whether the clients of a service use our DNS server. Any of its hosts can tell
@@ -224,7 +203,9 @@ func (x *search) noteDrains() {
 
 // Outlook is a [roster.Outlook] of a service, as the API shows it.
 type Outlook struct {
-	Service string `json:"service"`
+	Service string `json:"service"` // "": it is about a listener with fixed backends
+	// Listener is set if that would have no backend, although no service would fail.
+	Listener string `json:"listener,omitempty"`
 	// Outcome is a [roster.Outcome].
 	Outcome  string `json:"outcome"`
 	Survives bool   `json:"survives"`
@@ -232,6 +213,9 @@ type Outlook struct {
 	Brief string `json:"brief"`
 	Text  string `json:"text"`
 }
+
+// Subject returns what Text is about.
+func (o Outlook) Subject() string { return cmp.Or(o.Service, "the listener "+o.Listener) }
 
 func newOutlook(service string, o roster.Outlook) Outlook {
 	return Outlook{Service: service, Outcome: o.Outcome.String(), Survives: o.Survives(), Brief: o.Brief(), Text: o.Text()}
@@ -245,8 +229,8 @@ func (s Service) IfActiveDies() *Outlook {
 	return new(newOutlook(s.Name, s.Failover()))
 }
 
-// Needing returns the services that an operator would harm by stopping a host, by name. It is for
-// gates: hosts that are drained or have not answered count as gone. No finding does that, so it pages nobody.
+// Needing returns the services and listeners that an operator would harm by stopping a host, by name.
+// It is for gates: hosts that are drained or have not answered count as gone. No finding does that, so it pages nobody.
 func (a Assessment) Needing(host netip.Addr) (all []Outlook) {
 	var gone []netip.Addr
 	for _, h := range a.Hosts {
@@ -254,14 +238,17 @@ func (a Assessment) Needing(host netip.Addr) (all []Outlook) {
 			gone = append(gone, h.Address)
 		}
 	}
-	impaired := a.impairedListeners()
 	for _, s := range a.Services {
-		s.Impaired = impaired[s.Name]
 		if o, needs := s.Needs(host, gone); needs {
 			all = append(all, newOutlook(s.Name, o))
 		}
 	}
-	slices.SortFunc(all, func(a, b Outlook) int { return cmp.Compare(a.Service, b.Service) })
+	for _, o := range a.listenersNeeding(host, gone) { // one reason for each is enough
+		if !slices.ContainsFunc(all, func(known Outlook) bool { return known.Subject() == o.Subject() }) {
+			all = append(all, o)
+		}
+	}
+	slices.SortFunc(all, func(a, b Outlook) int { return cmp.Compare(a.Subject(), b.Subject()) })
 	return all
 }
 
@@ -291,7 +278,7 @@ func Sentences(all []Outlook) (sentences []string) {
 		if services[o.Text] == nil {
 			texts = append(texts, o.Text)
 		}
-		services[o.Text] = append(services[o.Text], o.Service)
+		services[o.Text] = append(services[o.Text], o.Subject())
 	}
 	for _, text := range texts {
 		sentences = append(sentences, some(services[text])+" "+text)

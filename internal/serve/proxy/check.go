@@ -11,10 +11,11 @@ import (
 	"murakumo/internal/check"
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/lib/wake"
 )
 
 // resultsInARow is how many equal results change the state of a backend. The first
-// result decides alone.
+// result decides alone, and so does a good one for which clients wait.
 const resultsInARow = 2
 
 // checkBackends runs a checker for each backend of a fixed list with a check. The
@@ -103,8 +104,10 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 	known, healthy, against := s.pool.State(b).Proven, true, 0
 	failures := 0 // in a row
 	var lastFailure error
+	urge, isUrged := wake.New(), false
 	for {
 		began := time.Now()
+		s.pool.beginCheck(b, began, urge)
 		pctx, cancel := context.WithTimeout(aimed, cfg.CheckTimeout)
 		err := probe(pctx)
 		cancel()
@@ -128,7 +131,7 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 		case (err == nil) == healthy:
 			known, against = true, 0
 		default:
-			if against++; !known || against >= resultsInARow {
+			if against++; !known || against >= resultsInARow || err == nil && s.pool.isWanted(b) {
 				healthy, against = err == nil, 0
 			}
 			known = true
@@ -138,7 +141,10 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 		if err != nil && !errors.Is(err, check.ErrUnknown) {
 			lastFailure = err
 		}
-		if failures++; err == nil {
+		if !isUrged { // clients do not hasten the end of the connections that it has
+			failures++
+		}
+		if err == nil {
 			failures = 0
 			s.pool.SetFull(b, nil)
 		}
@@ -156,10 +162,14 @@ func (s *service) check(ctx context.Context, b *Backend, cfg *config.Proxy) {
 		case !healthy && s.pool.SetHealth(b, why):
 			s.log.Warn("proxy backend is unhealthy and gets no connections", s.backendAttr(b), "error", err, "problem", problem.BackendOut.Code)
 		}
+		s.pool.endCheck(b)
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			isUrged = false
+		case <-urge:
+			isUrged = true
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (p *Pool) countCheck(b *Backend, cfg *config.Proxy, err error) {
 func (p *Pool) forgetChecks(b *Backend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b.checks = window.Window{}
+	b.checks, b.run = window.Window{}, checkRun{}
 }
 
 // resetsAlternate is for a listener that resets clients between others that it serves. Backends that

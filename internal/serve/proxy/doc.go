@@ -16,6 +16,7 @@
 // backends are the nodes of the best priority that has a healthy record: a backend
 // that refuses is skipped within its priority, and only the table leads to the next
 // one. Otherwise one refused connection would send writes to a standby.
+// Before a client is reset, [Pool.Recheck] tests the unhealthy backends of a fixed list.
 //
 // # What acts
 //

@@ -28,6 +28,12 @@ func (p *Pool) NoteCheck(b *Backend, began time.Time, err error) {
 // PassesCheck reports whether a backend has a check, and the latest result of that is good.
 func (s State) PassesCheck() bool { return s.Checked && s.Proven && s.FailingSince.IsZero() }
 
+// HasOtherRole reports whether its check has found a replica in place of a primary, or the reverse.
+func (s State) HasOtherRole() bool { return hasOtherRole(s.failure) }
+
+// IsUnverified reports whether its check cannot verify its certificate.
+func (s State) IsUnverified() bool { return s.unverified != nil }
+
 // OutSince returns when the last backend began to fail. It is zero while one works, and if the pool
 // has lost that backend in another way.
 func (p *Pool) OutSince() time.Time {

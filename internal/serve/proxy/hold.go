@@ -5,15 +5,19 @@ import "time"
 // retryEvery is the time between two attempts to find a backend for connections that wait for one.
 const retryEvery = 100 * time.Millisecond
 
-// hold lets a connection that no backend accepted wait for one, if it has not waited for its listener's MaxWait yet.
+// hold lets a connection that no backend accepted wait for one: for its listener's MaxWait, or for checks that run now.
 func (l *loop) hold(c *conn) bool {
 	if c.came == 0 {
 		c.came = l.now
 	}
-	if l.now-c.came >= int64(c.listener.cfg.Load().MaxWait) {
+	waited := time.Duration(l.now - c.came)
+	awaitsCheck := c.listener.pool.Recheck(time.Now()) && waited < recheckWait
+	switch {
+	case waited < c.listener.cfg.Load().MaxWait:
+		c.tried = nil
+	case !awaitsCheck:
 		return false
 	}
-	c.tried = nil
 	l.await(c, &c.listener.held)
 	if c.listener.again == 0 {
 		c.listener.again = l.now + int64(retryEvery)

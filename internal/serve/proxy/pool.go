@@ -59,6 +59,7 @@ type Backend struct {
 	picked    uint64 // number of the pool's pick that chose it last
 	gone      bool   // no longer in the pool
 	self      bool   // it is the listener itself
+	drained   bool   // an operator has drained its host
 	unhealthy bool   // its check fails
 	failed    bool   // and not because it was full for too long
 	proven    bool   // it has passed its check, or without a check accepted a connection
@@ -78,6 +79,7 @@ type Backend struct {
 	onlyUnconnected bool          // each failure since then got no connection to the backend
 	checks          window.Window // see checksAlternate
 	checkFailure    error         // the latest one
+	run             checkRun
 	overdue         overdue
 	readmittedAt    time.Time // zero once it has answered; see isOnTrial
 }
@@ -87,8 +89,9 @@ type Backend struct {
 type Pool struct {
 	mu        sync.Mutex // guards the backends' state and what follows
 	algorithm config.ProxyAlgorithm
-	backends  []*Backend // sorted by address
-	left      []*Backend // those that are gone and may have clients
+	backends  []*Backend          // sorted by address
+	left      []*Backend          // those that are gone and may have clients
+	drained   map[netip.Addr]bool // see [Pool.SetDrained]
 	picks     uint64
 	rand      func(n uint64) uint64
 	// arranged is set when the state of a backend has changed.
@@ -172,6 +175,7 @@ func (p *Pool) Update(endpoints []Endpoint) {
 			p.changedAt = time.Now()
 		}
 		b.name, b.holder, b.weight = t.Name, t.Holder, t.Weight
+		b.drained = p.drained[t.Addr.Addr()]
 		b.backup, b.checked, b.proven = t.Backup, t.Checked, b.proven && b.checked == t.Checked
 		next = append(next, b)
 	}
@@ -210,7 +214,9 @@ func (p *Pool) Reachable() bool {
 	return p.reachable()
 }
 
-func (p *Pool) reachable() bool { return p.has(hasRoom) || p.has(isUnproven) || p.has(isFull) }
+func (p *Pool) reachable() bool {
+	return p.has(hasRoom) || p.has(isDrained) || p.has(isUnproven) || p.has(isFull)
+}
 
 // Adopt returns the backend with an address for a connection that is open already, and counts it as
 // Active. If the pool has none, it returns one that has left.
@@ -230,6 +236,7 @@ type rank int
 
 const (
 	hasRoom    rank = iota
+	isDrained       // it has room, too
 	isUnproven      // its check has no result yet
 	isFull
 	isEjected
@@ -244,6 +251,8 @@ func (b *Backend) rank() rank {
 		return isFull
 	case b.checked && !b.proven:
 		return isUnproven
+	case b.drained:
+		return isDrained
 	}
 	return hasRoom
 }
@@ -438,6 +447,8 @@ type State struct {
 	Eligible bool
 	// Checked reports that it has a check. Proven reports that this has passed, or without one, that a client was served.
 	Checked, Proven bool
+	// AwaitsCheck reports that the check of the present configuration has no result yet.
+	AwaitsCheck bool
 	// Status is up, failing (connections to it failed; unused until Retry),
 	// unhealthy (its check fails, or it is full and another one has room), skipped
 	// (it is the listener itself) or gone (removed, but it still has connections).
@@ -470,7 +481,7 @@ func (p *Pool) State(b *Backend) State {
 
 func (p *Pool) state(b *Backend) State {
 	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
-	s.awaitedSince = b.awaitedSince()
+	s.awaitedSince, s.AwaitsCheck = b.awaitedSince(), b.checked && b.run.endedAt.IsZero()
 	if errors.Is(b.full, check.ErrUnverified) {
 		s.unverified = b.full
 	}
@@ -485,7 +496,7 @@ func (p *Pool) state(b *Backend) State {
 	case b.ejected:
 		s.Status, s.Retry = "failing", b.retry
 	case b.full != nil:
-		if s.Why = b.full.Error(); p.has(hasRoom) {
+		if s.Why = b.full.Error(); p.has(hasRoom) || p.has(isDrained) {
 			s.Status = "unhealthy"
 		} else if errors.Is(b.full, check.ErrFull) && b.fullChecks >= resultsInARow {
 			s.FullSince = b.fullSince
@@ -498,6 +509,9 @@ func (p *Pool) state(b *Backend) State {
 	}
 	if single, ok := b.why.(unconfirmed); ok {
 		s.failure = single.error
+	}
+	if b.drained && s.Why == "" {
+		s.Why = whyDrained
 	}
 	return s
 }

@@ -22,7 +22,7 @@ import (
 // Options are what a Proxy needs from the rest of the daemon.
 type Options struct {
 	Log *slog.Logger
-	// View returns the present table, for listeners of an alias.
+	// View returns the present table, for listeners of an alias and for drains. Without such listeners it may be nil.
 	View func() *catalog.View
 	// Probe returns the probe that runs a check on a backend's address.
 	Probe func(script *expr.Script, backend netip.AddrPort) func(context.Context) error
@@ -41,6 +41,8 @@ type Options struct {
 	SaveClaimedPorts func([]string)
 	// Changed is set when a listener fails to listen, or its [outlook] changes. It may be nil.
 	Changed wake.Signal
+	// drained is shared by all listeners.
+	drained *drainedHosts
 	// resolveInterval is the time between lookups: the system's resolver returns no TTL.
 	resolveInterval time.Duration
 	// hostAddrs returns the addresses of this host; tests replace it.
@@ -78,6 +80,7 @@ func New(opts Options) *Proxy {
 		opts.SaveClaimedPorts = func([]string) {}
 	}
 	opts.resolveInterval, opts.hostAddrs = 10*time.Second, net.InterfaceAddrs
+	opts.drained = new(drainedHosts)
 	connections := opts.Connections
 	opts.Connections = nil
 	return &Proxy{

@@ -278,6 +278,9 @@ func (s *service) follow(ctx context.Context) {
 				s.followList(under, cfg)
 			}
 		})
+		if cfg.To.Name == "" && s.opts.View != nil {
+			following.Go(func() { s.followDrains(under) })
+		}
 		if cfg.Listen.Addr().IsUnspecified() {
 			following.Go(func() { s.watchSelf(under, cfg) })
 		}

@@ -188,6 +188,7 @@ func (s *sessions) of(client netip.AddrPort, control []byte, replying *sync.Wait
 	for {
 		b := s.pool.Pick(client.Addr(), tried)
 		if b == nil {
+			s.pool.Recheck(time.Now()) // for the datagram that the client repeats
 			s.noBackend(client, len(tried))
 			return nil
 		}

@@ -183,6 +183,9 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: drain before a reboot", func(s *databaseStory, a arguments) {
 		s.reply = cmp.Or(drainRefusals(s.t, a.hosts[0]), "it may reboot")
 	}},
+	{"on HOST: wait until ready, for TIME at most", func(s *databaseStory, a arguments) {
+		s.reply = awaitReady(s.t, a.hosts[0], a.time)
+	}},
 	{"on HOST: undrain all", func(s *databaseStory, a arguments) {
 		s.command(func(ctx context.Context) ([]control.Step, error) {
 			return a.hosts[0].Core().Order(ctx, control.Order{Action: control.Undrain})

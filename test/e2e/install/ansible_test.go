@@ -18,7 +18,8 @@ for last; do host=$previous previous=$last; done
 exec nsenter -t "$host" -m -p -n -u -i -C -- /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 /bin/sh -c "$last"
 `
 
-// TestAnsible runs the role on two hosts, with the inventory of examples/ansible. Then it runs it again, and with a mistake.
+// TestAnsible runs the role on two hosts, with the inventory of examples/ansible. Then it runs it again, with a mistake,
+// with a check that fails, and with a setting that needs a restart.
 func TestAnsible(t *testing.T) {
 	needs.OnlySoak(t)
 	needs.Program(t, "ansible-playbook", "ansible-core")
@@ -82,5 +83,32 @@ func TestAnsible(t *testing.T) {
 	}
 	if out := s.sh(a, "mrkmctl -t && ls /etc/murakumo.d"); !strings.Contains(out, "Syntax OK\ncluster.yml\n") {
 		t.Errorf("after a mistake: %s", out)
+	}
+
+	// settings returns the arguments for those of the example, with another port of the check, and further keys.
+	settings := func(port, more string) []string {
+		return []string{"-e", `{"murakumo_timeout": "20s", "murakumo_config": {"initial-nodes": ["10.0.0.1", "10.0.0.2"], "domain": "corp.example", ` + more +
+			`"alias": [{"name": "db", "vip": "10.0.0.100/24", "check": "tcp_check ` + port + `"}]}}`}
+	}
+	awaitReady := func() {
+		t.Helper()
+		s.sh(a, "mrkmctl ready --timeout 2m")
+		s.sh(b, "mrkmctl ready --timeout 2m")
+	}
+	for _, h := range []*container.Host{a, b} {
+		s.sh(h, "systemd-run python3 -m http.server 5432")
+	}
+	awaitReady()
+	if out, err := run(settings("5433", "")...); err == nil || !strings.Contains(out, "NOT READY") {
+		t.Errorf("a check that fails: %v", err)
+	}
+	awaitReady()
+	for _, h := range []*container.Host{a, b} {
+		s.sh(h, "grep 5432 /etc/murakumo.d/cluster.yml && mrkmctl yaml | grep 5432")
+	}
+
+	play(settings("5432", `"gossip-node-lifetime": 17, `)...)
+	for _, h := range []*container.Host{a, b} {
+		s.sh(h, "mrkmctl get node_lifetime | grep 17")
 	}
 }

@@ -9,3 +9,6 @@ murakumo_address: "{{ ansible_facts.default_ipv4.address | default(undef('set mu
 
 # All other settings, as in murakumo.yml(5). They are the same on all hosts.
 murakumo_config: {}
+
+# How long a host may need to become ready after a change.
+murakumo_timeout: 5m

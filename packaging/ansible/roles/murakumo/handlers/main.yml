@@ -10,3 +10,8 @@
     name: murakumo
     state: reloaded
   listen: Reload Murakumo
+
+- name: Wait until this host is ready again
+  ansible.builtin.command: mrkmctl ready --timeout {{ murakumo_timeout }}
+  changed_when: false
+  listen: Reload Murakumo

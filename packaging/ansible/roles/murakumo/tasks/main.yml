@@ -15,13 +15,20 @@
     name: "{{ (murakumo_package is search('/')) | ternary('/root/' + (murakumo_package | basename), murakumo_package) }}"
   when: murakumo_package is not search('/.*deb$')
 
+# It prints nothing if no daemon runs, as before the first run.
+- name: Note what this host lacks before the change
+  ansible.builtin.command: mrkmctl ready --timeout 0 --json
+  register: murakumo_before
+  changed_when: false
+  failed_when: false
+
 - name: Write the key
   ansible.builtin.copy:
     content: "{{ murakumo_key }}\n"
     dest: /etc/murakumo.key
     mode: "0600"
   no_log: true
-  notify: Reload Murakumo
+  register: murakumo_key_file
 
 - name: Write the settings that all hosts share
   ansible.builtin.copy:
@@ -31,7 +38,6 @@
     backup: true
   diff: false
   register: murakumo_settings
-  notify: Reload Murakumo
 
 # It writes the rest, which depends on the address and on the DNS server of the host.
 - name: Configure this host
@@ -39,35 +45,43 @@
     cmd: murakumo init --host {{ murakumo_address }}
     creates: /etc/murakumo.yml
 
-- name: Check the settings, and put the earlier ones back after a mistake
+- name: Apply the settings, and put the earlier ones back after a failure
   block:
-    - name: Check the settings
-      ansible.builtin.command: mrkmctl -t
+    - name: Apply the settings
+      ansible.builtin.include_tasks: apply.yml
+
+    # If that fails, Ansible stops here, before it changes the next host. A new host may need others to become ready.
+    - name: Wait until this host is ready
+      ansible.builtin.command: mrkmctl ready --json --timeout {{ murakumo_timeout if murakumo_awaited else 0 }}
+      register: murakumo_after
       changed_when: false
+      failed_when: murakumo_after.stdout == '' or (murakumo_awaited and murakumo_after.rc != 0 and murakumo_new_lacks)
+      vars:
+        murakumo_awaited: "{{ murakumo_before.stdout != '' and (murakumo_settings is changed or murakumo_key_file is changed or murakumo_restart is changed) }}"
+        # By service, because the text of a lack can change.
+        murakumo_new_lacks: >-
+          {{ murakumo_after.stdout | from_json | selectattr('failed', 'defined') | map(attribute='alias') |
+             difference(murakumo_before.stdout | from_json | selectattr('failed', 'defined') | map(attribute='alias')) | length > 0 }}
   rescue:
-    - name: Put the earlier settings back, with which the daemon can start again
-      ansible.builtin.command: mv {{ murakumo_settings.backup_file }} /etc/murakumo.d/cluster.yml
+    - name: Note the failure
+      ansible.builtin.set_fact:
+        murakumo_failure: "{{ ansible_failed_result.stdout | default('') }} {{ ansible_failed_result.stderr | default(ansible_failed_result.msg) }}"
+
+    - name: Go back to the earlier settings
       when: murakumo_settings.backup_file is defined
-    - name: Name the mistake
+      block:
+        - name: Put the earlier settings back
+          ansible.builtin.command: mv {{ murakumo_settings.backup_file }} /etc/murakumo.d/cluster.yml
+        - name: Apply the earlier settings
+          ansible.builtin.include_tasks: apply.yml
+          vars: {murakumo_goes_back: true}
+
+    - name: Name the failure
       ansible.builtin.fail:
-        msg: "{{ ansible_failed_result.stderr }}"
+        msg: "{{ murakumo_failure }}"
 
 - name: Remove the copy of the earlier settings
   ansible.builtin.file:
     path: "{{ murakumo_settings.backup_file }}"
     state: absent
   when: murakumo_settings.backup_file is defined
-
-- name: Start the service
-  ansible.builtin.systemd:
-    name: murakumo
-    enabled: true
-    state: started
-
-- name: Reload it now
-  ansible.builtin.meta: flush_handlers
-
-# If the daemon does not respond, Ansible stops here, before it changes the next host.
-- name: Check that the daemon works
-  ansible.builtin.command: mrkmctl -L
-  changed_when: false

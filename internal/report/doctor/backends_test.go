@@ -94,3 +94,43 @@ func TestListenerBehindFailedCheck(t *testing.T) {
 		}
 	}
 }
+
+// TestFixedBackends: the listener on web-2 has a backend on db-2, the host that looks, and one on db-1.
+func TestFixedBackends(t *testing.T) {
+	const refused = "connect: connection refused"
+	up := Backend{Status: "up"}
+	for _, c := range []struct {
+		name, line        string
+		own, other        Backend
+		isNeeded, isReady bool
+	}{
+		{"both work", "", up, up, false, true},
+		{"the other one fails", "", up, Backend{Error: refused}, true, true},
+		{"the other one has failed one check", "", up, Backend{Status: "up", FailingFor: 1}, true, true},
+		{"the other one has no weight, as on purpose", "", up, Backend{Status: "up", Weightless: true}, false, true},
+		{"the other host is drained", "drained db-1", up, up, true, true},
+		{"the other host is away", "stopped db-1", up, up, true, true},
+		{"the other one is a replica", "", up, Backend{Error: "a replica", OtherRole: true}, false, true},
+		{"it recovers", "", Backend{Error: "waits for the next check", FailingFor: 30}, up, false, false},
+		{"it has no result", "", Backend{Status: "up", AwaitsCheck: true}, up, false, false},
+		{"it is a replica", "", Backend{Error: "a replica", OtherRole: true}, up, false, true},
+		{"it failed before the drain", "", Backend{Error: "status 503", FailingFor: 900}, up, false, true},
+		{"it refused before the drain", "", Backend{Error: refused, FailingFor: 900}, up, false, false},
+		{"the check fails on both", "", Backend{Error: "status 404"}, Backend{Error: "status 404"}, false, true},
+		{"both refuse", "", Backend{Error: refused}, Backend{Error: refused}, false, false},
+	} {
+		s := newStory(t)
+		if s.Services = nil; c.line != "" {
+			s.read(c.line)
+		}
+		own := s.host("db-2")
+		own.Facts.Addresses = []netip.Addr{netip.MustParseAddr("192.168.0.1")} // a second network
+		c.own.Address, c.other.Address = netip.AddrPortFrom(own.Facts.Addresses[0], 80), netip.AddrPortFrom(s.host("db-1").Address, 80)
+		s.host("web-2").Facts.Listeners = []Listener{{Name: "front", Backends: []Backend{c.own, c.other}}}
+		a := Assess(s.Cluster)
+		needing, lacks := a.Needing(own.Address), a.Lacks(Self{DrainedAt: s.Now.Add(-time.Minute)})
+		if (needing != nil) != c.isNeeded || (lacks == nil) != c.isReady {
+			t.Errorf("%s: it is needed by %v, and lacks %v", c.name, needing, lacks)
+		}
+	}
+}

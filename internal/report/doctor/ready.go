@@ -1,0 +1,153 @@
+package doctor
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+)
+
+// This file says what "ready" means: the other hosts can count on a host. For a service that is
+// [roster.Ready], for a listener [Backend.isReady]. [Assessment.Lacks] asks that about one host,
+// [Assessment.Needing] about all the others, and [Assessment.Unfit] about the targets of a move.
+
+// Lack is one reason why a host is not ready.
+type Lack struct {
+	Service string `json:"service,omitempty"` // "": it is about the host, or a listener
+	Text    string `json:"text"`
+}
+
+// String returns the lack with its service.
+func (l Lack) String() string {
+	if l.Service == "" {
+		return l.Text
+	}
+	return l.Service + ": " + l.Text
+}
+
+// Self is what only the host that looks knows of its readiness.
+type Self struct {
+	// Unproven has the services that count as healthy, although their present checks have not passed, each with the reason.
+	Unproven map[string]string
+	// InOtherRole are the names that are meant for a replica while this host has the primary, or the reverse.
+	InOtherRole []string
+	// DrainedAt is when its latest drain began, or zero.
+	DrainedAt time.Time
+	Reloading bool
+}
+
+// Lacks returns why the host that looks is not ready. It leaves out what an operator has ordered,
+// and what only another host can mend.
+func (a Assessment) Lacks(self Self) (all []Lack) {
+	own := a.Member(a.Own())
+	switch {
+	case a.justStarted:
+		return []Lack{{Text: "this host has not heard from the other hosts yet"}}
+	case self.Reloading:
+		return []Lack{{Text: "the daemon is reloading its configuration"}}
+	}
+	ofWholeHost := []problem.Code{problem.Outside.Code, problem.KeyRefused.Code, problem.FileRefused.Code}
+	for _, f := range a.findings {
+		if slices.Contains(ofWholeHost, f.Code) && f.Host == own.Label() {
+			return []Lack{{Text: f.Text}}
+		}
+	}
+	for _, h := range a.answering() {
+		if hears, expects := h.Facts.Hearing[own.Address]; expects && !hears {
+			all = append(all, Lack{Text: h.Label() + " does not hear this host"})
+		}
+	}
+	if slices.ContainsFunc(a.Services, func(s Service) bool { return s.Quorum.Awaits(own.Address) }) {
+		all = append(all, Lack{Text: "the voter of this host does not vote yet: mrkmctl arbiter"})
+	}
+	if own.AllDrained {
+		return all
+	}
+	for _, s := range a.Services {
+		if why := a.serviceLack(s, self); why != "" {
+			all = append(all, Lack{Service: s.Name, Text: why})
+		}
+	}
+	return append(all, a.listenerLacks(self)...)
+}
+
+// serviceLack returns why the host that looks neither serves a service nor could take it over, or "".
+func (a Assessment) serviceLack(s Service, self Self) string {
+	c, publishes := s.Candidate(a.Own())
+	// No host is ready without a lease, and an order keeps this one from taking over.
+	isHeld := c.Reserved || c.Frozen || !s.Quorum.Holds()
+	switch {
+	case !publishes, c.Drained, c.Paused:
+		return ""
+	case c.Form == roster.Each && slices.Contains(self.InOtherRole, s.Name):
+		return ""
+	case self.Unproven[s.Name] != "":
+		return self.Unproven[s.Name]
+	case c.Role == roster.Starting:
+		return "this host is still taking it over"
+	case c.Role == roster.Stopping:
+		return "this host is still releasing it"
+	case c.Serves() && !c.Broken:
+		return a.harmOn(s, c)
+	case isHeld && !c.Broken:
+		return ""
+	case c.Readiness != roster.Ready:
+		return a.whyUnready(s, c)
+	case s.AwaitsReplica(c):
+		return "the primary does not count on the replica of this host yet"
+	}
+	return ""
+}
+
+// harmOn returns the fault of a host because of which it serves nobody, or "".
+func (a Assessment) harmOn(s Service, c roster.Candidate) string {
+	for _, f := range a.Standing(availability.OfService(s.Name)).Causes {
+		if c.ServesNobody && f.IsOn(c.Address) {
+			return f.Text
+		}
+	}
+	return ""
+}
+
+// whyUnready returns what keeps a host from being ready for a service.
+func (a Assessment) whyUnready(s Service, c roster.Candidate) string {
+	if f, found := a.Hindrance(s.Name, c.Address); found {
+		return f.Text
+	}
+	return fmt.Sprintf("it is %s on %s", c.Word(), c.Label())
+}
+
+// Unfit returns the standbys of a service that are not ready, although the table calls them so, each
+// with the reason. A failover would choose them. It returns none unless the service is up.
+func (a Assessment) Unfit(alias string) map[netip.Addr]string {
+	s, _ := a.Service(alias)
+	if s.State != availability.Up {
+		return nil
+	}
+	all := map[netip.Addr]string{}
+	for _, c := range s.Candidates {
+		if c.KeepsTurn && c.Readiness != roster.Ready && !c.Reserved {
+			all[c.Address] = a.whyUnready(s, c)
+		}
+	}
+	return all
+}
+
+// answering returns the living hosts whose facts are up to date.
+func (a Assessment) answering() (all []Host) {
+	for _, h := range a.Hosts {
+		if m := a.Member(h.Address); h.IsAlive() && m.Untold == nil && !m.Unanswered {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// HaveAllAnswered reports whether each living host has sent its facts. Any of them can have a listener.
+func (a Assessment) HaveAllAnswered() bool {
+	return !slices.ContainsFunc(a.Hosts, func(h roster.Host) bool { return h.IsAlive() && a.Member(h.Address).Unanswered })
+}
