@@ -481,7 +481,7 @@ func (p *Pool) State(b *Backend) State {
 
 func (p *Pool) state(b *Backend) State {
 	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
-	s.awaitedSince, s.AwaitsCheck = b.awaitedSince(), b.checked && b.run.endedAt.IsZero()
+	s.awaitedSince, s.AwaitsCheck = b.awaitedSince(), b.checked && !b.run.hasResult
 	if errors.Is(b.full, check.ErrUnverified) {
 		s.unverified = b.full
 	}

@@ -11,7 +11,7 @@ import (
 // that is back would wait for two regular checks, while clients are reset.
 
 const (
-	// recheckPause is how long a result counts for all clients. So their number adds no checks.
+	// recheckPause is how long a result for which clients have waited counts for all others. So their number adds no checks.
 	recheckPause = 250 * time.Millisecond
 	// recheckWait is how long a client waits for those checks, and how long a check may take to be awaited.
 	recheckWait = time.Second
@@ -21,7 +21,8 @@ const (
 type checkRun struct {
 	urge         wake.Signal // starts the next check; nil: the backend has no checker
 	runningSince time.Time   // zero between two checks
-	endedAt      time.Time   // zero: the present check has no result yet
+	hasResult    bool        // of the present check
+	answeredAt   time.Time   // when a check last ended for which clients waited
 	wantedAt     time.Time   // when a client last waited for it
 }
 
@@ -52,7 +53,7 @@ func (p *Pool) Recheck(now time.Time) (isPending bool) {
 // mayReturn reports whether b lacks only a good check to get clients, and could have one in a moment.
 func (b *Backend) mayReturn(now time.Time) bool {
 	lacksOnlyCheck := b.unhealthy && b.run.urge != nil && b.weight > 0 && !b.self && !b.drained
-	hasJustEnded := now.Sub(b.run.endedAt) < recheckPause
+	hasJustEnded := now.Sub(b.run.answeredAt) < recheckPause
 	hangs := !b.run.runningSince.IsZero() && now.Sub(b.run.runningSince) >= recheckWait
 	return lacksOnlyCheck && !hasJustEnded && !hangs
 }
@@ -68,12 +69,17 @@ func (p *Pool) beginCheck(b *Backend, now time.Time, urge wake.Signal) {
 func (p *Pool) isWanted(b *Backend) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Since(b.run.wantedAt) < recheckWait
+	return b.run.isWanted()
 }
+
+func (r checkRun) isWanted() bool { return time.Since(r.wantedAt) < recheckWait }
 
 // endCheck notes that the pool has the result of b's check.
 func (p *Pool) endCheck(b *Backend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	b.run.runningSince, b.run.endedAt = time.Time{}, time.Now()
+	b.run.runningSince, b.run.hasResult = time.Time{}, true
+	if b.run.isWanted() {
+		b.run.answeredAt = time.Now()
+	}
 }

@@ -88,6 +88,20 @@ func TestClientsShareRechecks(t *testing.T) {
 	})
 }
 
+// TestRecheckAfterRegularCheck: one good result is not enough for a regular check, and must not delay the next one.
+func TestRecheckAfterRegularCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRechecked(t, func(all []Endpoint) { all[0].Weight = 0 })
+		r.works[1].Store(true)
+		time.Sleep(time.Hour - time.Second + time.Millisecond)
+		isPending := r.Recheck(time.Now())
+		synctest.Wait()
+		if !isPending || r.Pick(netip.Addr{}, nil) == nil {
+			t.Error("the client is reset")
+		}
+	})
+}
+
 // TestRecheckKeepsWritesFromBackup: both are back, and the backup would pass first.
 func TestRecheckKeepsWritesFromBackup(t *testing.T) {
 	for _, mainWorks := range []bool{true, false} {
