@@ -1,12 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 )
@@ -95,12 +97,22 @@ func (a Assessment) serviceLack(s Service, self Self) string {
 		return a.harmOn(s, c)
 	case isHeld && !c.Broken:
 		return ""
-	case c.Readiness != roster.Ready:
+	case c.Readiness != roster.Ready && !a.onlyDiffers(s, c):
 		return a.whyUnready(s, c)
 	case s.AwaitsReplica(c):
 		return "the primary does not count on the replica of this host yet"
 	}
 	return ""
+}
+
+// onlyDiffers reports whether a standby goes last only because its file differs from the active host's.
+// That is so during each change that goes host by host, and ends with the change of that other host.
+func (a Assessment) onlyDiffers(s Service, c roster.Candidate) bool {
+	hinders := func(e effect) bool { return e.Effect != 0 && e.host == c.Address && cmp.Or(e.alias, s.Name) == s.Name }
+	isOtherFault := func(f Finding) bool { return f.Kind != problem.KindSettings && slices.ContainsFunc(f.effects, hinders) }
+	goesLast := c.Demoted == catalog.Differs && c.Readiness == roster.Doubtful && c.Unready
+	isLate := a.Member(c.Address).Facts.Standings[s.Name].LateBy > 0
+	return goesLast && !isLate && !slices.ContainsFunc(slices.Concat(a.findings, a.quiet), isOtherFault)
 }
 
 // harmOn returns the fault of a host because of which it serves nobody, or "".

@@ -95,9 +95,6 @@ func TestAnsible(t *testing.T) {
 		s.sh(a, "mrkmctl ready --timeout 2m")
 		s.sh(b, "mrkmctl ready --timeout 2m")
 	}
-	for _, h := range []*container.Host{a, b} {
-		s.sh(h, "systemd-run python3 -m http.server 5432")
-	}
 	awaitReady()
 	if out, err := run(settings("5433", "")...); err == nil || !strings.Contains(out, "NOT READY") {
 		t.Errorf("a check that fails: %v", err)
