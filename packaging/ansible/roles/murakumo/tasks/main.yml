@@ -52,20 +52,20 @@
 
     # If that fails, Ansible stops here, before it changes the next host. A new host may need others to become ready.
     - name: Wait until this host is ready
-      ansible.builtin.command: mrkmctl ready --json --timeout {{ murakumo_timeout if murakumo_awaited else 0 }}
+      ansible.builtin.command: mrkmctl ready --json --timeout {{ murakumo_timeout if murakumo_awaited | bool else 0 }}
       register: murakumo_after
       changed_when: false
-      failed_when: murakumo_after.stdout == '' or (murakumo_awaited and murakumo_after.rc != 0 and murakumo_new_lacks)
+      failed_when: murakumo_after.stdout == '' or (murakumo_awaited | bool and murakumo_new_lacks | bool)
       vars:
         murakumo_awaited: "{{ murakumo_before.stdout != '' and (murakumo_settings is changed or murakumo_key_file is changed or murakumo_restart is changed) }}"
         # By service, because the text of a lack can change.
         murakumo_new_lacks: >-
-          {{ murakumo_after.stdout | from_json | selectattr('failed', 'defined') | map(attribute='alias') |
-             difference(murakumo_before.stdout | from_json | selectattr('failed', 'defined') | map(attribute='alias')) | length > 0 }}
+          {{ (murakumo_after.stdout or '[]') | from_json | selectattr('failed', 'defined') | map(attribute='alias') |
+             difference((murakumo_before.stdout or '[]') | from_json | selectattr('failed', 'defined') | map(attribute='alias')) | length > 0 }}
   rescue:
     - name: Note the failure
       ansible.builtin.set_fact:
-        murakumo_failure: "{{ ansible_failed_result.stdout | default('') }} {{ ansible_failed_result.stderr | default(ansible_failed_result.msg) }}"
+        murakumo_failure: "{{ ansible_failed_task.name }}: {{ ansible_failed_result.stdout | default('') }} {{ ansible_failed_result.stderr | default(ansible_failed_result.msg) }}"
 
     - name: Go back to the earlier settings
       when: murakumo_settings.backup_file is defined
