@@ -77,13 +77,14 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 		return err
 	}
 	defer removePID()
-	n, err := node.New(cfg, node.Env{Log: log, Output: output, Previous: previous, Machine: ownMachine}, version)
+	var s service
+	n, err := node.New(cfg, node.Env{Log: log, Reload: s.reloadOnce, Output: output, Previous: previous, Machine: ownMachine}, version)
 	if err != nil {
 		return err
 	}
 	restoreGC()
 	context.AfterFunc(ctx, func() { relaxGC() })
-	s := service{
+	s = service{
 		node: n, log: log, systemd: &daemon.Systemd{Log: log},
 		ready: make(chan struct{}), pidFile: pidFile(cfg.WorkingDir),
 		notifyParent: func() error {
@@ -255,16 +256,27 @@ func (s *service) reload(ctx context.Context, hangup <-chan os.Signal) {
 		case <-look.C:
 			s.node.Doubt(s.examine())
 		case <-hangup:
-			s.systemd.Reloading()
-			var next *config.Config
-			err := s.node.Reload(func() (_ *config.Config, err error) { // logs the result
-				next, err = s.load(ctx)
-				return next, err
-			})
-			if err == nil {
-				s.stopTimeout.Store(int64(stopTimeout(next.LongestHook())))
-			}
-			s.systemd.Ready(s.node.Refused())
+			_ = s.reloadOnce(ctx) // the node logs the result
 		}
 	}
+}
+
+// reloadOnce reloads the configuration, and returns why it was refused.
+func (s *service) reloadOnce(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-s.ready: // systemd would take the end of the reload for the end of the start
+	}
+	s.systemd.Reloading()
+	var next *config.Config
+	err := s.node.Reload(func() (_ *config.Config, err error) {
+		next, err = s.load(ctx)
+		return next, err
+	})
+	if err == nil {
+		s.stopTimeout.Store(int64(stopTimeout(next.LongestHook())))
+	}
+	s.systemd.Ready(s.node.Refused())
+	return err
 }

@@ -121,7 +121,7 @@ var backup = regexp.MustCompile(`(?i)^\.|~$|^readme|\.(bak|old[0-9]*|orig|save|s
 func (l *loader) ignoredParts(path string) {
 	entries, _ := os.ReadDir(Folder(path)) // Parts has reported errors
 	for _, e := range entries {
-		if e.IsDir() || isPart(e.Name()) || backup.MatchString(e.Name()) {
+		if e.IsDir() || IsPart(e.Name()) || backup.MatchString(e.Name()) {
 			continue
 		}
 		file := tree.NewUnlined(filepath.Join(Folder(path), e.Name()), orderFile)

@@ -22,6 +22,8 @@ type Config struct {
 	// Incomplete is why a part of the file may be missing, such as "is missing or empty"; "" if
 	// it seems to be complete.
 	Incomplete string
+	// Files are the texts that [Load] has read; nil: it comes from elsewhere.
+	Files *Files
 
 	AuthKeys []string // the first encrypts, all decrypt
 	// KeyFiles has the path of the file from which each of AuthKeys comes, or "" if the key is

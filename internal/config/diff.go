@@ -42,9 +42,23 @@ func ZoneDiffers(now, next *Config) bool {
 // Change is a setting that differs between two configurations.
 type Change struct {
 	// Key is as in messages about the file: alias.web, health-check.web.interval.
-	Key string
+	Key string `json:"key"`
 	// Old and New are the values on one line, without secrets. Empty means none.
-	Old, New string
+	Old string `json:"old"`
+	New string `json:"new"`
+}
+
+// Keys returns the keys of changes.
+func Keys(changes []Change) (all []string) {
+	for _, c := range changes {
+		all = append(all, c.Key)
+	}
+	return all
+}
+
+// IsBelow reports whether the key of a change is one of some keys, or lies below one.
+func IsBelow(key string, some ...string) bool {
+	return slices.ContainsFunc(some, func(top string) bool { return key == top || strings.HasPrefix(key, top+".") })
 }
 
 // Diff returns the changes from now to next, by key.

@@ -187,7 +187,7 @@ func TestEveryDifference(t *testing.T) {
 		}
 	}
 	for field, ok := range tried {
-		if !ok && field != "Config.Warnings" && field != "Config.SecretFiles" {
+		if !ok && field != "Config.Warnings" && field != "Config.SecretFiles" && field != "Config.Files" {
 			t.Errorf("%s is not set in packaging/murakumo.yml, so no change was tested", field)
 		}
 	}

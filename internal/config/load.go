@@ -98,7 +98,7 @@ func Load(path string, opts Options) (*Config, error) {
 	}
 	cfg, err := l.load(src, mode)
 	if cfg != nil {
-		cfg.Path = path
+		cfg.Path, cfg.Files = path, &l.files
 	}
 	return cfg, err
 }
@@ -111,6 +111,7 @@ func Parse(name string, data []byte, opts Options) (*Config, error) {
 // open reads the file.
 func (l *loader) open(path string) (*tree.Source, fs.FileMode, error) {
 	data, info, err := l.readFile(path, MaxSize)
+	l.files = Files{Path: path, Main: data, Parts: map[string][]byte{}}
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && l.Optional:
 		return tree.NewUnlined(path+" (no such file)", orderFile), 0, nil
@@ -133,6 +134,7 @@ type loader struct {
 	// secrets has the files that contain a secret themselves.
 	secrets map[*tree.Source]bool
 	parts   []part
+	files   Files // as they were read
 	// suffix is the domain. It is read before all names.
 	suffix string
 	// These are the places of values that are checked when everything is read. Each list belongs

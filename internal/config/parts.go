@@ -34,16 +34,11 @@ func Parts(path string) ([]string, error) {
 	}
 	var list []string
 	for _, e := range entries {
-		if isPart(e.Name()) {
+		if IsPart(e.Name()) {
 			list = append(list, filepath.Join(Folder(path), e.Name()))
 		}
 	}
 	return list, nil
-}
-
-func isPart(name string) bool {
-	ending := filepath.Ext(name)
-	return (ending == ".yml" || ending == ".yaml") && !strings.HasPrefix(name, ".")
 }
 
 // openParts reads the parts of the configuration at path.
@@ -61,6 +56,7 @@ func (l *loader) openParts(path string) error {
 		p := part{tree.NewSource(path, orderFile, data), info.Mode().Perm()}
 		l.checkOwnership(p.src.Start())
 		l.parts = append(l.parts, p)
+		l.files.Parts[filepath.Base(path)] = data
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func TestYAMLRoundTrip(t *testing.T) {
 		seen["Config.Duties.UnitRule."+field] = true
 	}
 	for _, path := range allFields(reflect.TypeFor[Config](), "Config") {
-		if !seen[path] && path != "Config.Path" && path != "Config.Incomplete" && path != "Config.Daemon" && path != "Config.Warnings" && path != "Config.SecretFiles" {
+		if !seen[path] && !strings.HasPrefix(path, "Config.Files.") && path != "Config.Path" && path != "Config.Incomplete" && path != "Config.Daemon" && path != "Config.Warnings" && path != "Config.SecretFiles" {
 			t.Errorf("%s has its default in all of these configurations: set it in keyCases or in packaging/murakumo.yml", path)
 		}
 	}

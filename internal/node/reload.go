@@ -172,6 +172,7 @@ func (c *Core) take(file *config.Config) error {
 			"problem", problem.RestartDue.Code)
 		waiting = append(waiting, d.Key)
 	}
+	c.waitingKeys.Store(waiting)
 	c.waiting.Replace(nil)
 	c.waiting.Report(waiting != nil, problem.RestartDue.With(problem.Keys{Keys: waiting}))
 	for _, deleted := range c.records.Problems() {

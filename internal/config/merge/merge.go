@@ -72,7 +72,7 @@ func (m *merger) add(f tree.Field) {
 	}
 	old := &m.all.Fields[i]
 	switch {
-	case f.Value.Kind == tree.Null || f.Value.Kind == tree.Broken || old.Value.Kind == tree.Broken, same(old.Value, f.Value):
+	case f.Value.Kind == tree.Null || f.Value.Kind == tree.Broken || old.Value.Kind == tree.Broken, Same(old.Value, f.Value):
 	case slices.Contains(lists, key):
 		m.addEntries(old, f)
 	case slices.Contains(named, key) && old.Value.Kind == tree.Mapping && f.Value.Kind == tree.Mapping:
@@ -95,7 +95,7 @@ func (m *merger) addEntries(old *tree.Field, f tree.Field) {
 			return
 		}
 		for _, e := range entries {
-			if !slices.ContainsFunc(sum.Items, func(o *tree.Node) bool { return o.Source != e.Source && same(o, e) }) {
+			if !slices.ContainsFunc(sum.Items, func(o *tree.Node) bool { return o.Source != e.Source && Same(o, e) }) {
 				sum.Items = append(sum.Items, e)
 				sum.Size += e.Size
 			}
@@ -114,7 +114,7 @@ func (m *merger) addNames(key string, old *tree.Field, f tree.Field) {
 		case i < 0:
 			sum.Fields = append(sum.Fields, entry)
 			sum.Size += 1 + entry.Value.Size
-		case !same(sum.Fields[i].Value, entry.Value):
+		case !Same(sum.Fields[i].Value, entry.Value):
 			m.disagree(tree.Join(key, entry.Key.Text), sum.Fields[i].Key, entry.Key)
 		}
 	}
@@ -126,8 +126,8 @@ func (m *merger) disagree(key string, first, second *tree.Node) {
 	m.Problem(second.Place, key, "has another value at %s: keep one of them", first.Place)
 }
 
-// same reports whether two values are equal, whatever their quotes are.
-func same(a, b *tree.Node) bool {
-	return a.Kind == b.Kind && a.Text == b.Text && slices.EqualFunc(a.Items, b.Items, same) &&
-		slices.EqualFunc(a.Fields, b.Fields, func(a, b tree.Field) bool { return a.Key.Text == b.Key.Text && same(a.Value, b.Value) })
+// Same reports whether two values are equal, whatever their quotes are.
+func Same(a, b *tree.Node) bool {
+	return a.Kind == b.Kind && a.Text == b.Text && slices.EqualFunc(a.Items, b.Items, Same) &&
+		slices.EqualFunc(a.Fields, b.Fields, func(a, b tree.Field) bool { return a.Key.Text == b.Key.Text && Same(a.Value, b.Value) })
 }

@@ -137,6 +137,9 @@ type Place struct {
 	line, column int
 }
 
+// Position returns the line and the column, both from 1. They are 0 for a node that is in no file.
+func (p Place) Position() (line, column int) { return p.line, p.column }
+
 // String returns file:line, for messages about another place.
 func (p Place) String() string {
 	if p.Source.Unlined {

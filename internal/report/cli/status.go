@@ -251,7 +251,7 @@ func services(all []control.ServiceStatus) sheet {
 		}
 		var active, unusual, standbys []string
 		for _, h := range s.Hosts {
-			switch text := part(h); {
+			switch text := partText(h); {
 			case slices.Contains(s.Active, h.Name) && (h.State == string(control.Active) || h.State == string(control.Starting)): // a former host can have that name, too
 				active = append(active, text)
 			case h.Name == s.Next:
@@ -267,8 +267,8 @@ func services(all []control.ServiceStatus) sheet {
 	return t
 }
 
-// part returns a host of a service, with what its column does not say.
-func part(h control.Part) string {
+// partText returns a host of a service, with what its column does not say.
+func partText(h control.Part) string {
 	var notes []string
 	switch {
 	case !h.Healthy && (h.State == string(control.Active) || h.State == string(control.Inactive) && h.Database == nil):

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"murakumo/internal/lib/reference"
+	"murakumo/internal/report/apply/agent"
 	"murakumo/internal/report/control"
 )
 
@@ -206,6 +207,20 @@ var table = []group{
 	}},
 	{"configuration", []command{
 		{
+			word: "apply", args: "FILE...", takes: applyOptions, like: "push deploy rollout sync", run: applyFiles,
+			summary: "change all hosts of a service, or none",
+			detail:  "FILE goes to /etc/murakumo.d, over your ssh. It asks, begins with the standbys, and undoes a change that fails.",
+			example: "apply web.yml",
+		}, {
+			word: "edit", args: "NAME", takes: applyOptions, like: "edit-config", run: editService,
+			summary: "open a service in $EDITOR, and apply the result",
+			detail:  "NAME is a service or a listener.",
+			example: "edit web",
+		}, {
+			word: agent.Command, local: true, run: serveApply,
+			summary: "serve apply on this host; only apply runs it",
+			example: agent.Command,
+		}, {
 			word: "configtest", letter: 't', args: "[PATH]", takes: "init", like: "validate test lint verify", common: true, local: true, run: testConfig,
 			summary: "check the configuration, and show every mistake",
 			detail:  "PATH is /etc/murakumo.yml by default. It needs no daemon.",
@@ -243,12 +258,15 @@ var options = []reference.Flag{
 	{Name: "fail-on", Value: "SEVERITY", Words: "info warning critical", Help: "exit with 3 if a problem is at least info, warning or critical; 4: not known"},
 	{Name: "dry-run", Help: "show what would happen, and change nothing"},
 	{Name: "for", Value: "TIME", Help: "how long, such as 30m or 2h"},
-	{Name: "timeout", Value: "TIME", Help: "how long to wait, 5m by default; 0 looks once"},
+	{Name: "timeout", Value: "TIME", Help: "how long to wait, 5m by default; 0 looks once. For apply and edit, 1m for each host"},
 	{Name: "no-wait", Help: "return at once"},
 	{Name: "to-stop", Help: "wait instead until the cluster can do without this host"},
-	{Name: "force", Help: "move a database to HOST even if clients would fail there, or its checkpoint fails; pause one although a data host is off"},
+	{Name: "force", Help: "move a database to HOST even if clients would fail there, or its checkpoint fails; pause one although a data host is off; let apply restart a daemon that the cluster needs"},
 	{Name: "reason", Value: "TEXT", Help: "the reason, for other people on call"},
 	{Name: "replace", Help: "give up the data of all other hosts; they keep them aside, and copy"},
+	{Name: "hosts", Value: "HOSTS", Help: "further hosts for the files: A,B or all"},
+	{Name: "leave-out", Value: "HOSTS", Help: "hosts that keep their files: A,B"},
+	{Name: "ssh-user", Value: "USER", Help: "the user on the other hosts"},
 	{Name: "yes", Help: "do not ask"},
 	{Name: "init", Help: "also run the init-script"},
 }

@@ -80,6 +80,10 @@ type Node interface {
 	// Configuration returns the running configuration as a file that starts the same
 	// node. It includes the secrets.
 	Configuration() []byte
+	// Loaded returns the files with which the daemon runs. They include the secrets.
+	Loaded() (Loaded, error)
+	// ReloadFiles reloads the files, and notes in the journal who has changed which keys. A refusal is a Conflict.
+	ReloadFiles(ctx context.Context, r Reload) error
 
 	// Proxies returns the listeners of the load balancer, in the order of the file.
 	Proxies() []Proxy

@@ -44,7 +44,7 @@ func (h *handler) setAttribute(_ http.ResponseWriter, r *http.Request) (any, err
 	return h.node.SetAttribute(r.Context(), r.PathValue("name"), *body.Value)
 }
 
-// configuration is the only request whose response contains secrets.
+// configuration responds with secrets.
 func (h *handler) configuration(w http.ResponseWriter, _ *http.Request) (any, error) {
 	w.Header().Set("Content-Type", "application/yaml")
 	w.Header().Set("Cache-Control", "no-store")

@@ -68,6 +68,8 @@ func newHandler(node Node, log *slog.Logger) *handler {
 	h.handle("GET /v1/doctor", h.doctor)
 	h.handleLong("GET /v1/events", h.events)
 	h.handle("GET /v1/configuration", h.configuration)
+	h.handle("GET /v1/configuration/files", h.loaded)
+	h.handle("POST /v1/configuration/reload", h.reload)
 	h.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, Errorf(NotFound, "no request %s %s", r.Method, r.URL.Path))
 	})

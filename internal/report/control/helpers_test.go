@@ -196,6 +196,10 @@ func (n *fakeNode) SetAttribute(ctx context.Context, name, value string) (Attrib
 
 func (n *fakeNode) ClearDead(ctx context.Context) (int, error) { return 2, n.check(ctx, "clear", nil) }
 
+func (n *fakeNode) Loaded() (Loaded, error) { return Loaded{}, nil }
+
+func (n *fakeNode) ReloadFiles(context.Context, Reload) error { return nil }
+
 func (n *fakeNode) Configuration() []byte { return []byte("auth-key: secret\n") }
 
 func (n *fakeNode) Proxies() []Proxy {

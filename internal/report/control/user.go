@@ -30,11 +30,11 @@ func User(ctx context.Context) string {
 			uid = uint32(login)
 		}
 	}
-	return userName(uid)
+	return UserName(uid)
 }
 
-// userName does not use os/user, which may wait for a directory server.
-func userName(uid uint32) string {
+// UserName returns the name of a user. It does not use os/user, which may wait for a directory server.
+func UserName(uid uint32) string {
 	id := strconv.FormatUint(uint64(uid), 10)
 	users, _ := os.ReadFile("/etc/passwd")
 	for line := range strings.Lines(string(users)) {

@@ -162,7 +162,7 @@ type Entry struct {
 	Note   string     `json:"note,omitempty"`
 	// From is the host on which the operator gave a command, if that is another one.
 	From netip.Addr `json:"from,omitzero"`
-	// Keys are those of the configuration that a reload changed.
+	// Keys are those of the configuration that a reload changed, or mrkmctl apply.
 	Keys []string `json:"keys,omitempty"`
 	// Dropped has by alias the virtual IPs that a reload took from it.
 	Dropped map[string][]netip.Addr `json:"dropped,omitempty"`

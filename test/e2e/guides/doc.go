@@ -41,7 +41,7 @@
 //
 // They are Debian 12 with Murakumo and all servers installed, and none started. They reach no package mirror, so a page names
 // its packages in the text. All hosts share /backup, and see the servers in needs.Cache.
-// ssh HOST COMMAND and sudo [-u USER] COMMAND are stand-ins without other options.
+// ssh HOST COMMAND and sudo [-u USER] COMMAND are stand-ins without other options. site.useSSH puts the real ones in their place.
 //
 // # A test
 //
@@ -51,5 +51,5 @@
 //	steps := s.run("docs/page.md", "A heading")
 //	s.finish()                        // a client finds its rows by name, a dump works, the doctor finds nothing
 //
-// Only TestReadme runs in make test. All others begin with needs.OnlySoak, and belong to the part "guides" or "restores".
+// Only TestReadme and TestChanging run in make test. All others begin with needs.OnlySoak, and belong to the part "guides" or "restores".
 package guides

@@ -1,0 +1,174 @@
+package agent
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"murakumo/internal/host/systemd"
+	"murakumo/internal/report/control"
+)
+
+// This file brings files into effect, and waits for the host.
+
+func (a *Agent) install(ctx context.Context, r Request) error {
+	w := a.work
+	if w.restarts && !w.seen.IsDown && !r.Force {
+		if err := retry(ctx, r.Timeout, func() error { return asError(a.lacks(ctx, control.ReadyToStop)) }); err != nil {
+			return fmt.Errorf("its daemon has to restart, and the cluster cannot do without it: %w", err)
+		}
+	}
+	passing := a.passing(ctx)
+	if err := a.bring(ctx, w.wanted, false); err != nil {
+		return err
+	}
+	return a.await(ctx, r.Timeout, w.touched, passing)
+}
+
+// restore brings back the earlier files. That the host is not ready with them is only worth a note.
+func (a *Agent) restore(ctx context.Context, limit time.Duration) (note string, _ error) {
+	if err := a.bring(ctx, a.work.earlier, true); err != nil {
+		return "", err
+	}
+	if err := a.await(ctx, limit, nil, nil); err != nil {
+		return err.Error(), nil
+	}
+	return "", nil
+}
+
+// bring makes the daemon run with some texts. It does not stop halfway when the operator is gone.
+func (a *Agent) bring(ctx context.Context, texts map[string][]byte, undo bool) error {
+	ctx = context.WithoutCancel(ctx)
+	if err := a.work.put(texts); err != nil {
+		return err
+	}
+	loaded, err := a.Daemon.Loaded(ctx)
+	if err != nil { // it has not started with the other files
+		return a.restart(ctx, 0)
+	}
+	isLoaded := true
+	for name, text := range texts {
+		isLoaded = isLoaded && bytes.Equal(text, loaded.Parts[name])
+	}
+	// A refused reload stays a problem until the next good one.
+	if !isLoaded || undo {
+		c := a.record.Change
+		if err := a.Daemon.Reload(ctx, control.Reload{User: c.User, From: c.From.Address, Files: c.Files, Undo: undo}); err != nil {
+			return fmt.Errorf("the reload has failed: %w", err)
+		}
+		if loaded, err = a.Daemon.Loaded(ctx); err != nil {
+			return err
+		}
+	}
+	if own, _ := a.work.divide(loaded.Waiting); own == nil {
+		return nil
+	}
+	return a.restart(ctx, loaded.PID)
+}
+
+// restart replaces the daemon with a process ID, or starts one if that is 0. The new one keeps the duties.
+func (a *Agent) restart(ctx context.Context, pid int) error {
+	unit := a.work.seen.Unit
+	if unit == "" {
+		return errors.New("its daemon does not answer, and systemd does not run it")
+	}
+	found, err := systemd.ReadOne(ctx, "RestartKillSignal", unit)
+	if err != nil {
+		return err
+	}
+	args := []string{"restart", "--", unit}
+	if pid != 0 && found["RestartKillSignal"] != strconv.Itoa(int(syscall.SIGUSR1)) { // systemd before 244 would release the duties
+		args = []string{"kill", "--kill-who=main", "--signal=USR1", "--", unit}
+	}
+	if _, err = systemd.Systemctl(ctx, args...); err == nil {
+		err = retry(ctx, restartTime, func() error {
+			loaded, err := a.Daemon.Loaded(ctx)
+			if err == nil && loaded.PID == pid {
+				return errors.New("the daemon has not ended")
+			}
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("the restart has failed: %w", err)
+	}
+	return nil
+}
+
+// passing returns the changed services whose checks pass now. Without an answer of the daemon, there are none.
+func (a *Agent) passing(ctx context.Context) (names []string) {
+	checks, _ := a.Daemon.Checks(ctx)
+	for _, c := range checks {
+		if c.Health == control.Healthy && slices.Contains(a.work.touched, c.Name) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// await waits until the host is ready. It excuses what the host lacked before the change, except for the services in
+// touched. The checks in passing have to pass again, also on a drained host, which is ready without them. If one
+// has become unhealthy after a reload, the wait ends at once: clients may be waiting, too.
+func (a *Agent) await(ctx context.Context, limit time.Duration, touched, passing []string) error {
+	isExcused := func(lack control.Step) bool {
+		return !slices.Contains(touched, lack.Alias) && slices.ContainsFunc(a.work.lacks, func(old control.Step) bool {
+			return old.Alias == lack.Alias && (lack.Alias != "" || old.Text == lack.Text)
+		})
+	}
+	var broken error
+	err := retry(ctx, limit, func() error {
+		checks, err := a.Daemon.Checks(ctx)
+		for _, c := range checks {
+			switch {
+			case !slices.Contains(passing, c.Name), c.Last != nil && c.Last.Succeeded():
+			case c.Last == nil:
+				err = fmt.Errorf("%s: its check has no result yet", c.Name)
+			default:
+				err = fmt.Errorf("%s: its check fails: %s", c.Name, c.Last.Error)
+				if c.Health == control.Unhealthy && !a.work.restarts {
+					broken = err
+					return nil
+				}
+			}
+		}
+		if err != nil {
+			return err
+		}
+		lacks, err := a.lacks(ctx, control.Ready)
+		return asError(slices.DeleteFunc(lacks, isExcused), err)
+	})
+	if err = cmp.Or(broken, err); err != nil {
+		return fmt.Errorf("not ready: %w", err)
+	}
+	return nil
+}
+
+// lacks asks a gate once, and returns why it is closed.
+func (a *Agent) lacks(ctx context.Context, gate control.Action) ([]control.Step, error) {
+	steps, err := a.Daemon.Order(ctx, control.Order{Action: gate})
+	return slices.DeleteFunc(steps, func(s control.Step) bool { return !s.Failed }), err
+}
+
+func asError(lacks []control.Step, err error) error {
+	if err != nil || len(lacks) == 0 {
+		return err
+	}
+	var all []string
+	for _, lack := range lacks {
+		all = append(all, sentence(lack))
+	}
+	return errors.New(strings.Join(all, "; "))
+}
+
+// sentence returns a lack without the alarm with which the gates begin it.
+func sentence(s control.Step) string {
+	text := strings.NewReplacer("NOT READY: ", "", "DO NOT STOP THIS HOST: ", "").Replace(s.Text)
+	return strings.TrimPrefix(s.Alias+": "+text, ": ")
+}

@@ -1,0 +1,138 @@
+// Package agent is the side of mrkmctl apply that runs on each host, as root. The operator's ssh starts it with a
+// constant command. It reads a [Request] from each line of its input, and prints a [Reply] for each.
+package agent
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"murakumo/internal/config/part"
+	"murakumo/internal/report/apply/plan"
+)
+
+// Command is the word of mrkmctl that runs the agent.
+const Command = "apply-host"
+
+// Protocol is raised when a request or a field gets another meaning.
+const Protocol = 1
+
+// Marker begins each reply. The login scripts of a host can print other lines.
+const Marker = `{"murakumo":`
+
+// The operator's side sends an empty line each Heartbeat. After maxSilence the agent ends, so that a broken
+// network does not keep the host locked.
+const (
+	Heartbeat  = 5 * time.Second
+	maxSilence = 30 * time.Second
+)
+
+// Action is what a request asks for.
+type Action string
+
+// The actions, in the order of a change. Those before Lock change nothing.
+const (
+	Describe Action = "describe" // returns the Cluster
+	Define   Action = "define"   // returns the File that defines Name
+	Try      Action = "try"      // returns the Trial for a Question. The actions below are about the last one
+	Lock     Action = "lock"     // keeps other operators out, unless the host has changed since its trial
+	Store    Action = "store"    // stores the Change, with the earlier files
+	Install  Action = "install"  // makes the daemon run with the new files, and waits until the host is ready
+	Await    Action = "await"    // waits again
+	Restore  Action = "restore"  // as Install, with the earlier files
+	Finish   Action = "finish"   // forgets the change
+)
+
+// Request is a line of the input.
+type Request struct {
+	Action   Action         `json:"action"`
+	Name     string         `json:"name,omitempty"`
+	Question *plan.Question `json:"question,omitempty"`
+	Change   *plan.Change   `json:"change,omitempty"`
+	// Timeout limits each wait. With Force, a daemon restarts although the cluster needs it.
+	Timeout time.Duration `json:"timeout,omitempty"`
+	Force   bool          `json:"force,omitempty"`
+}
+
+// Reply is a line of the output. The first one comes unasked.
+type Reply struct {
+	Protocol int           `json:"murakumo"`
+	Error    string        `json:"error,omitempty"`
+	Cluster  *plan.Cluster `json:"cluster,omitempty"`
+	Trial    *plan.Trial   `json:"trial,omitempty"`
+	File     *part.File    `json:"file,omitempty"`
+	Note     string        `json:"note,omitempty"`
+}
+
+// maxRequest is the length of the longest line, in bytes.
+const maxRequest = 64 << 20
+
+// Serve answers requests until its input ends or falls silent.
+func (a *Agent) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+	defer a.unlock()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	requests := make(chan string, 1)
+	go func() { // no read can be interrupted, so this one ends with the program
+		defer cancel()
+		silence := time.AfterFunc(maxSilence, cancel)
+		defer silence.Stop()
+		lines := bufio.NewScanner(in)
+		for lines.Buffer(nil, maxRequest); lines.Scan(); silence.Reset(maxSilence) {
+			if lines.Text() != "" {
+				requests <- lines.Text()
+			}
+		}
+	}()
+	var reply Reply
+	for {
+		reply.Protocol = Protocol
+		if err := json.NewEncoder(out).Encode(reply); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case line := <-requests:
+			reply = Reply{}
+			if err := a.answer(ctx, line, &reply); err != nil {
+				reply = Reply{Error: err.Error()}
+			}
+		}
+	}
+}
+
+func (a *Agent) answer(ctx context.Context, line string, reply *Reply) (err error) {
+	var r Request
+	if json.Unmarshal([]byte(line), &r) != nil {
+		return errors.New("expected a request of mrkmctl apply")
+	}
+	isStored := a.lockFile != nil && a.record != nil
+	switch {
+	case r.Action == Describe:
+		reply.Cluster, err = a.describe(ctx)
+	case r.Action == Define:
+		reply.File, err = a.define(ctx, r.Name)
+	case r.Action == Try && r.Question != nil && a.lockFile == nil:
+		reply.Trial, err = a.try(ctx, *r.Question)
+	case r.Action == Lock && a.work != nil:
+		err = a.lock(ctx)
+	case r.Action == Store && r.Change != nil && a.lockFile != nil:
+		err = a.store(*r.Change)
+	case r.Action == Install && isStored:
+		err = a.install(ctx, r)
+	case r.Action == Await && isStored:
+		err = a.await(ctx, r.Timeout, a.work.touched, nil)
+	case r.Action == Restore && isStored:
+		reply.Note, err = a.restore(ctx, r.Timeout)
+	case r.Action == Finish && isStored:
+		reply.Note, err = a.finish()
+	default:
+		err = fmt.Errorf("the request %q is unknown, or comes too early", r.Action)
+	}
+	return err
+}

@@ -1,0 +1,274 @@
+// Package apply changes the files of all hosts of a service, or of none. Package plan decides, package agent acts on
+// each host, and this one leads the hosts through the change, over the operator's ssh.
+//
+// Each host stores its earlier files before the first host changes, and keeps them until all have the same files
+// again. So a run can end at any moment, and the next one finishes the change or undoes it.
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"murakumo/internal/config/part"
+	"murakumo/internal/report/apply/agent"
+	"murakumo/internal/report/apply/plan"
+)
+
+// Session is one run of the command.
+type Session struct {
+	// Dial starts the agent of a host, or of this one if the host is the zero value.
+	Dial func(context.Context, plan.Host) (Link, error)
+	// Say reports the progress.
+	Say func(line string)
+	// User is the operator, for the journals. Timeout limits each wait for a host.
+	User    string
+	Timeout time.Duration
+
+	survey plan.Survey
+	mu     sync.Mutex // guards links and survey.Trials while hosts are asked at once
+	links  map[netip.Addr]Link
+}
+
+// Open learns the cluster from this host.
+func (s *Session) Open(ctx context.Context) error {
+	own, err := s.Dial(ctx, plan.Host{})
+	if err != nil {
+		return err
+	}
+	reply, err := own.Ask(ctx, agent.Request{Action: agent.Describe})
+	if err != nil {
+		own.Close()
+		return err
+	}
+	s.survey.Cluster = *reply.Cluster
+	s.links = map[netip.Addr]Link{reply.Cluster.Self: own}
+	return nil
+}
+
+// Close ends all agents, which unlocks their hosts.
+func (s *Session) Close() {
+	var all sync.WaitGroup
+	for _, link := range s.links {
+		all.Go(link.Close)
+	}
+	all.Wait()
+}
+
+func (s *Session) name(host netip.Addr) string { return s.survey.Cluster.Host(host).Name }
+
+// ask sends a request to a host. The first one connects. An error begins with the name of the host.
+func (s *Session) ask(ctx context.Context, host netip.Addr, r agent.Request) (reply agent.Reply, err error) {
+	s.mu.Lock()
+	link := s.links[host]
+	s.mu.Unlock()
+	if link == nil {
+		link, err = s.Dial(ctx, s.survey.Cluster.Host(host))
+	}
+	if err == nil {
+		s.mu.Lock()
+		s.links[host] = link
+		s.mu.Unlock()
+		r.Timeout, r.Force = s.Timeout, s.survey.Force
+		reply, err = link.Ask(ctx, r)
+	}
+	if err != nil {
+		return reply, fmt.Errorf("%s: %w", s.name(host), err)
+	}
+	return reply, nil
+}
+
+// atOnce is how many hosts are asked at a time. A jump host accepts ten logins at once by default.
+const atOnce = 10
+
+// each calls a function for all hosts at once, and returns all errors.
+func each(hosts []netip.Addr, do func(netip.Addr) error) error {
+	errs := make([]error, len(hosts))
+	var all errgroup.Group
+	all.SetLimit(atOnce)
+	for i, host := range hosts {
+		all.Go(func() error { errs[i] = do(host); return nil })
+	}
+	return errors.Join(all.Wait(), errors.Join(errs...))
+}
+
+// askAll sends the same request to some hosts, and says their notes.
+func (s *Session) askAll(ctx context.Context, hosts []netip.Addr, r agent.Request) error {
+	return each(hosts, func(host netip.Addr) error {
+		reply, err := s.ask(ctx, host, r)
+		if reply.Note != "" {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.Say(s.name(host) + ": " + reply.Note)
+		}
+		return err
+	})
+}
+
+// Definition returns the file with a service or a listener: that of this host, or else of the active one.
+func (s *Session) Definition(ctx context.Context, name string) (part.File, error) {
+	c := s.survey.Cluster
+	host := c.Self
+	if service := c.Services[name]; service.Hosts != nil && !slices.Contains(service.Hosts, host) {
+		host = slices.Concat(service.Active, service.Hosts)[0]
+	}
+	reply, err := s.ask(ctx, host, agent.Request{Action: agent.Define, Name: name})
+	if err != nil {
+		return part.File{}, err
+	}
+	return *reply.File, nil
+}
+
+// maxRounds bounds the survey. It takes two rounds, and one more for each host that leads to further ones.
+const maxRounds = 20
+
+// Plan lets all hosts of the files test them, and changes nothing.
+func (s *Session) Plan(ctx context.Context, wish plan.Wish) (plan.Plan, error) {
+	s.survey.Wish, s.survey.Trials = wish, map[netip.Addr]plan.Trial{}
+	if err := s.survey.Check(); err != nil {
+		return plan.Plan{}, err
+	}
+	asked := map[netip.Addr]plan.Question{}
+	for range maxRounds {
+		questions := s.survey.Questions()
+		var hosts []netip.Addr
+		for host, q := range questions {
+			if !reflect.DeepEqual(q, asked[host]) {
+				hosts = append(hosts, host)
+			}
+		}
+		if hosts == nil {
+			return s.survey.Plan(), nil
+		}
+		slices.SortFunc(hosts, netip.Addr.Compare)
+		if err := each(hosts, func(host netip.Addr) error { return s.try(ctx, host, questions[host]) }); err != nil {
+			return plan.Plan{}, fmt.Errorf("%w\nnothing was changed. To go on without a host, add --leave-out HOST", err)
+		}
+		asked = questions
+	}
+	return plan.Plan{}, errors.New("nothing was changed: the hosts keep changing their answers")
+}
+
+func (s *Session) try(ctx context.Context, host netip.Addr, q plan.Question) error {
+	reply, err := s.ask(ctx, host, agent.Request{Action: agent.Try, Question: &q})
+	if err != nil {
+		return err
+	}
+	if found := reply.Trial.Host; found != s.survey.Cluster.Host(host) {
+		return fmt.Errorf("%s: ssh has led to %s at %v, not to %v: correct its entry in ~/.ssh/config", s.name(host), found.Name, found.Address, host)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.survey.Trials[host] = *reply.Trial
+	return nil
+}
+
+// Outcome is how a run has ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Refused    Outcome = "refused"    // no host has changed
+	Planned    Outcome = "planned"    // the same, after a dry run
+	Unchanged  Outcome = "unchanged"  // all hosts had the files already
+	Applied    Outcome = "applied"    // all hosts have the files, and are ready
+	Undone     Outcome = "undone"     // all hosts have their earlier files again
+	Unfinished Outcome = "unfinished" // hosts can differ, until the same command ends the change
+)
+
+// Apply carries out the plan that [Session.Plan] has returned.
+func (s *Session) Apply(ctx context.Context, p plan.Plan) (Outcome, error) {
+	if len(p.Refusals) > 0 {
+		return Refused, fmt.Errorf("%s\nnothing was changed", strings.Join(p.Refusals, "\n"))
+	}
+	if err := s.begin(ctx, p); err != nil {
+		return Refused, fmt.Errorf("%w\nnothing was changed", err)
+	}
+	changed, failure := s.install(ctx, p)
+	outcome := Applied
+	if failure != nil {
+		if err := s.undo(ctx, changed); err != nil {
+			return Unfinished, unfinished(ctx, errors.Join(failure, err))
+		}
+		outcome, failure = Undone, fmt.Errorf("%w\nthe change is undone: all hosts have their earlier files", failure)
+	}
+	if err := s.askAll(ctx, p.Addresses(), agent.Request{Action: agent.Finish}); err != nil {
+		return Unfinished, unfinished(ctx, errors.Join(failure, err))
+	}
+	return outcome, failure
+}
+
+func unfinished(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	return fmt.Errorf("%w\nthe change has not ended, and hosts can differ: repeat the same command, which finishes or undoes it", err)
+}
+
+// begin locks all hosts, and lets them store the change.
+func (s *Session) begin(ctx context.Context, p plan.Plan) error {
+	for _, host := range p.Addresses() { // all operators use this order, so one of them gets all locks
+		if _, err := s.ask(ctx, host, agent.Request{Action: agent.Lock}); err != nil {
+			return err
+		}
+	}
+	var fresh, resuming []netip.Addr
+	for _, step := range p.Steps {
+		if step.Resumes {
+			resuming = append(resuming, step.Address)
+		} else {
+			fresh = append(fresh, step.Address)
+		}
+	}
+	cluster := s.survey.Cluster
+	store := agent.Request{Action: agent.Store, Change: &plan.Change{User: s.User, From: cluster.Host(cluster.Self), Time: time.Now(), Hosts: p.Addresses()}}
+	// An unfinished change counts as ended if it lists a host that does not store it.
+	if err := s.askAll(ctx, fresh, store); err != nil {
+		return err
+	}
+	return s.askAll(ctx, resuming, store)
+}
+
+// install changes one host after the other. It returns the steps of all hosts that may have new files.
+func (s *Session) install(ctx context.Context, p plan.Plan) (changed []plan.Step, _ error) {
+	for i, step := range p.Steps {
+		if _, err := s.ask(ctx, step.Address, agent.Request{Action: agent.Install}); err != nil {
+			later := slices.DeleteFunc(slices.Clone(p.Steps[i+1:]), func(s plan.Step) bool { return !s.Resumes })
+			return slices.Concat(later, p.Steps[:i+1]), err
+		}
+		s.Say(step.Name + ": " + done(step) + ", and ready")
+	}
+	return p.Steps, s.askAll(ctx, p.Addresses(), agent.Request{Action: agent.Await}) // a later host can harm an earlier one
+}
+
+func done(step plan.Step) string {
+	switch {
+	case step.Restart != nil:
+		return "restarted"
+	case step.Rewrites:
+		return "reloaded"
+	}
+	return "unchanged"
+}
+
+// undo brings back the earlier files, first on the host that has failed.
+func (s *Session) undo(ctx context.Context, changed []plan.Step) (err error) {
+	for _, step := range slices.Backward(changed) {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		failure := s.askAll(ctx, []netip.Addr{step.Address}, agent.Request{Action: agent.Restore})
+		if err = errors.Join(err, failure); failure == nil {
+			s.Say(step.Name + ": has its earlier files again")
+		}
+	}
+	return err
+}
