@@ -298,7 +298,7 @@ addr-includes: ^10\..*
 # Runs once, when gossip has started, with the arguments `address hostname`.
 #on-start: /usr/local/sbin/notify
 
-# Notices about changes of health and duty, by mail, by webhook, or both.
+# Notices about outages and changes of health and duty, by mail or webhook.
 notification:
   host: 127.0.0.1
 #  port: 25

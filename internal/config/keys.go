@@ -120,7 +120,7 @@ var topKeys = []key[Config]{
 	{"arbiter", arbiter, "", AtStart, Own,
 		"The hosts that store which host may be active for `exclusive` aliases (below)."},
 	{"notification", notification, "", AtReload, Own,
-		"Mail and webhooks for changes of health and duty (below)."},
+		"Mail and webhooks for outages, and for changes of health and duty (below)."},
 	{"proxy", proxies, "", AtReload, Own,
 		"The load balancer (below)."},
 	{"on-start", of(func(c *Config) *Command { return &c.OnStart }, commandLine).old(), "", AtStart, Own,

@@ -11,18 +11,19 @@
 groups:
   - name: murakumo
     rules:
-      # One alert for all services, listeners or resolvers of a cluster, whatever the cause. A service that another host sees up is not down.
+      # One critical alert for each service, listener or resolver that is down. Its causes are warnings.
+      # A service that another host sees up is not down. Hosts of 0.11 lack murakumo_outage.
       - alert: MurakumoOutage
         expr: |
-          count by (cluster, kind) (
-            max by (cluster, kind, name) (murakumo_availability{state="down"})
-            unless on (cluster, kind, name) murakumo_availability{kind="service",state="up"}
-          )
+          max by (cluster, kind, name) (
+            murakumo_outage or on (cluster, instance, kind, name) 2 * murakumo_availability{state="down"}
+          ) > 0
+          unless on (cluster, kind, name) murakumo_availability{kind="service",state="up"}
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.kind }}s that are down: {{ $value }}"
-          description: "Run on any host: mrkmctl status"
+          summary: "the {{ $labels.kind }} {{ $labels.name }} {{ if gt $value 1.0 }}is{{ else }}may be{{ end }} down"
+          description: "For the cause, and what to do, run on any host: mrkmctl status"
       - alert: MurakumoDegraded
         expr: count by (cluster, kind) (max by (cluster, kind, name) (murakumo_availability{state="degraded"}))
         for: 2m
@@ -33,7 +34,7 @@ groups:
       - alert: MurakumoNoActiveNode
         expr: max by (cluster, alias) (murakumo_alias_active_nodes) == 0
         for: 30s
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "{{ $labels.alias }} is active on no host"
           description: "Run on any node: mrkmctl why {{ $labels.alias }}"
@@ -41,7 +42,7 @@ groups:
       - alert: MurakumoNoHealthyNode
         expr: max by (cluster, alias) (murakumo_alias_healthy) == 0
         for: 30s
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "{{ $labels.alias }} works on no node"
           description: "Run on any node: mrkmctl why {{ $labels.alias }}"
@@ -168,16 +169,17 @@ groups:
       - alert: MurakumoNoBackend
         expr: max by (cluster, instance, listener) (murakumo_proxy_usable_backends) == 0
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "the listener {{ $labels.listener }} on {{ $labels.instance }} has no backend that works"
           description: "Run there: mrkmctl proxies"
       # Each problem that is a warning or critical, unless the alert in its label "alert" is pending or fires.
-      # problems.md in the manual explains the codes.
+      # The cause of an outage is a warning. problems.md in the manual explains the codes.
       - alert: MurakumoProblem
         expr: |
           max by (cluster, problem, code, severity, host, alias) (
-            murakumo_finding{severity=~"warning|critical"}
+            label_replace(murakumo_finding{alert="MurakumoOutage"}, "severity", "warning", "", "")
+            or murakumo_finding{severity=~"warning|critical",alert!="MurakumoOutage"}
             unless on (cluster, alert) label_replace(ALERTS{alertname=~"Murakumo.+"}, "alert", "$1", "alertname", "(.+)")
           ) > 0
         for: 2m

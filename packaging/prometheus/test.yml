@@ -79,7 +79,7 @@ tests:
       - eval_time: 6m
         alertname: MurakumoNoHealthyNode
         exp_alerts:
-          - exp_labels: {alias: mysql, severity: critical}
+          - exp_labels: {alias: mysql, severity: warning}
             exp_annotations:
               summary: mysql works on no node
               description: "Run on any node: mrkmctl why mysql"
@@ -143,19 +143,51 @@ tests:
       - {series: 'murakumo_availability{cluster="two",kind="service",name="test",state="down",instance="a"}', values: "1x60"}
       - {series: 'murakumo_availability{cluster="two",kind="service",name="db",state="down",instance="a"}', values: "_x8 1x50"}
       - {series: 'murakumo_availability{cluster="two",kind="service",name="test",state="unknown",instance="b"}', values: "1x60"}
-      - {series: 'murakumo_finding{cluster="two",code="unwritable",problem="database",severity="critical",host="a",alias="db",instance="a"}', values: "_x8 1x50"}
+      - {series: 'murakumo_finding{cluster="two",code="unwritable",problem="database",severity="critical",host="a",alias="db",alert="MurakumoOutage",instance="a"}', values: "_x8 1x50"}
+      - {series: 'murakumo_outage{cluster="two",kind="service",name="db",instance="a"}', values: "_x8 2x50"}
+      - {series: 'murakumo_outage{cluster="two",kind="service",name="db",instance="c"}', values: "_x8 2x50"}
+      # A listener is down together with db, and another one by itself. A risk for data is no cause, and stays critical.
+      - {series: 'murakumo_availability{cluster="two",kind="listener",name="pool",state="down",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_outage{cluster="two",kind="listener",name="pool",instance="a"}', values: "0x60"}
+      - {series: 'murakumo_proxy_usable_backends{cluster="two",listener="pool",instance="a"}', values: "0x60"}
+      - {series: 'murakumo_outage{cluster="two",kind="listener",name="front",instance="a"}', values: "2x60"}
+      - {series: 'murakumo_finding{cluster="two",code="unfenced",severity="critical",host="a",alias="nfs",instance="a"}', values: "1x60"}
+      # The only host that is left cannot know what the others do. In the cluster "cut", another one knows.
+      - {series: 'murakumo_outage{cluster="alone",kind="service",name="db",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_outage{cluster="cut",kind="service",name="db",instance="c"}', values: "1x60"}
       - {series: 'murakumo_availability{cluster="cut",kind="service",name="db",state="down",instance="a"}', values: "1x60"}
       - {series: 'murakumo_availability{cluster="cut",kind="service",name="db",state="up",instance="b"}', values: "1x60"}
       - {series: 'murakumo_availability{cluster="partly",kind="resolver",name="dns",state="degraded",instance="a"}', values: "1x60"}
       - {series: 'murakumo_availability{cluster="partly",kind="resolver",name="dns",state="up",instance="b"}', values: "1x60"}
       - {series: 'murakumo_availability{cluster="briefly",kind="service",name="db",state="degraded",instance="a"}', values: "_x24 1x4"}
     promql_expr_test:
-      - expr: count by (cluster, alertname, kind, code) (ALERTS{alertstate="firing"})
+      - expr: count by (cluster, alertname, severity, name, code) (ALERTS{alertstate="firing"})
         eval_time: 7m
         exp_samples:
-          - {labels: '{cluster="two",alertname="MurakumoOutage",kind="service"}', value: 1}
-          - {labels: '{cluster="two",alertname="MurakumoProblem",code="unwritable"}', value: 1}
-          - {labels: '{cluster="partly",alertname="MurakumoDegraded",kind="resolver"}', value: 1}
+          - {labels: '{cluster="two",alertname="MurakumoOutage",severity="critical",name="test"}', value: 1}
+          - {labels: '{cluster="two",alertname="MurakumoOutage",severity="critical",name="db"}', value: 1}
+          - {labels: '{cluster="two",alertname="MurakumoOutage",severity="critical",name="front"}', value: 1}
+          - {labels: '{cluster="two",alertname="MurakumoProblem",severity="critical",code="unfenced"}', value: 1}
+          - {labels: '{cluster="two",alertname="MurakumoProblem",severity="warning",code="unwritable"}', value: 1}
+          - {labels: '{cluster="two",alertname="MurakumoNoBackend",severity="warning"}', value: 1}
+          - {labels: '{cluster="alone",alertname="MurakumoOutage",severity="critical",name="db"}', value: 1}
+          - {labels: '{cluster="partly",alertname="MurakumoDegraded",severity="warning"}', value: 1}
+  - interval: 15s
+    input_series:
+      - {series: 'murakumo_outage{kind="service",name="web",instance="a"}', values: "2x9"}
+      - {series: 'murakumo_outage{kind="service",name="db",instance="a"}', values: "1x9"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: MurakumoOutage
+        exp_alerts:
+          - exp_labels: {kind: service, name: web, severity: critical}
+            exp_annotations:
+              summary: the service web is down
+              description: "For the cause, and what to do, run on any host: mrkmctl status"
+          - exp_labels: {kind: service, name: db, severity: critical}
+            exp_annotations:
+              summary: the service db may be down
+              description: "For the cause, and what to do, run on any host: mrkmctl status"
   # Planned work in the cluster "work": a deploy on b, and reboots of c and d. The cluster "fault" has the same without drains.
   - interval: 15s
     input_series:

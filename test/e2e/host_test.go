@@ -317,7 +317,7 @@ func (h *host) moved(t *testing.T) string {
 func (h *host) waitMail(t *testing.T, kind, status string, count int) {
 	t.Helper()
 	subject := fmt.Sprintf("[%s] mysql-server/%s => %s", kind, h.addr, status)
-	wait(t, fmt.Sprintf("%s: mail %d %q", h.name, count, subject), slack, func() string {
+	wait(t, fmt.Sprintf("%s: mail %d %q", h.name, count, subject), mailHeld+slack, func() string {
 		var subjects []string
 		n := 0
 		for _, l := range h.mails(t) {

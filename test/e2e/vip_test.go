@@ -3,10 +3,8 @@ package e2e
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -178,23 +176,19 @@ func TestPreempt(t *testing.T) {
 }
 
 // TestHookFails: on-activate fails on the master. It is tried again, a notice reports that once, and then another host takes
-// over. An operator repairs the hook and runs it. Later, all hosts lose power.
+// over. An operator repairs the hook and runs it. Later, the service fails everywhere, and then all hosts lose power.
 func TestHookFails(t *testing.T) {
 	parallel(t)
-	l, all := vipLab(t, 2, "web", "on-activate: HOOK", "notification: {webhook: 'http://"+resolverAddr+":8000/'}")
+	l, all := vipLab(t, 2, "web", "on-activate: HOOK\n    check: tcp_check "+vipPort, withNotices)
 	one, two := all[0], all[1]
 	one.edit(t, "HOOK", "[/bin/sh, -c, 'test -e "+one.dir+"/repaired']")
 	two.edit(t, "HOOK", "[/bin/sh, -c, 'true']")
 
-	type notice struct{ Host, Kind, Name, Status string }
-	notices := make(chan notice, 100)
-	go http.Serve(listenIn(t, l.bridge, resolverAddr+":8000"), http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		var n notice
-		if err := json.NewDecoder(r.Body).Decode(&n); err != nil {
-			t.Error(err)
-		}
-		notices <- n
-	}))
+	posts := l.receivePosts(t)
+	for _, h := range all {
+		h.startWeb(t)
+		h.startMail(t)
+	}
 
 	one.startDaemon(t)
 	one.waitLog(t, mark{}, `"gossip started"`, settle)
@@ -202,15 +196,21 @@ func TestHookFails(t *testing.T) {
 	two.tableShows(t, "Active")
 	one.tableShows(t, "Failed")
 	wait(t, "the hook was tried again", slack, func() string { return contains(strings.Join(one.lines(0), ""), `why="attempt 2"`) })
-	wait(t, "two notices", settle, func() string { return want(fmt.Sprint(len(notices) >= 2), "true") })
-	got, want := []notice{<-notices, <-notices}, []notice{{one.name, "hook", "web", "failed"}, {two.name, "activity", "web", "active"}}
-	if !slices.Contains(got, want[0]) || !slices.Contains(got, want[1]) { // from two hosts, in any order
-		t.Errorf("notices %v, want %v", got, want)
+	for kind, first := range map[string]string{"hook": one.name + " web failed", "activity": two.name + " web active"} {
+		wait(t, "a notice of the kind "+kind, settle, func() string {
+			var got []string
+			for _, p := range posts(kind) {
+				got = append(got, p.Host+" "+p.Name+" "+p.Status)
+			}
+			return contains(strings.Join(got, ", "), first)
+		})
 	}
 
 	write(t, filepath.Join(one.dir, "repaired"), "", 0o644)
 	run(t, "ip", "netns", "exec", one.ns, filepath.Join(one.bin, "mrkmctl"), "-S", one.socket(), "--run-hook", "web")
 	one.tableShows(t, "Standby")
+
+	outageHasNotices(t, all, posts)
 
 	for _, h := range all {
 		h.killDaemon(t)

@@ -25,7 +25,7 @@ var only = flag.String("only", "", "run only the mutants whose claims contain th
 // rules are the packages whose mutants make test runs: those that decide. Their tests need no server and no real time.
 var rules = []string{
 	"./internal/database", "./internal/database/rules", "./internal/database/runner", "./internal/database/dbreport",
-	"./internal/core/failover", "./internal/core/cloud", "./internal/core/lease", "./internal/core/roster",
+	"./internal/core/failover", "./internal/core/cloud", "./internal/core/lease", "./internal/core/roster", "./internal/core/alarm",
 }
 
 // load returns all mutants, named after their file and claim.

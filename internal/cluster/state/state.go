@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/core/alarm"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/wake"
@@ -121,6 +122,8 @@ type stateData struct {
 	ProvenChecks map[string]string `json:"proven_checks,omitempty"`
 	// FailedChecks has by alias the state that its client check has shown last, unless that was up.
 	FailedChecks map[string]string `json:"failed_checks,omitempty"`
+	// Alarms are the outages whose end nobody has been told of.
+	Alarms []alarm.Alarm `json:"alarms,omitempty"`
 	// WatchdogTests are those of mrkmctl test-fence.
 	WatchdogTests WatchdogTests `json:"watchdog_tests,omitzero"`
 

@@ -1,5 +1,6 @@
 // Package notify sends a notice by mail and webhook for every change of health and
-// duty. Nothing waits for it: failover only hands over each [failover.Transition].
+// duty, and for the alarms of outages. Nothing waits for it: failover only hands over
+// each [failover.Transition].
 //
 //	notices, err := notify.New("server-02", cfg.Domain, cfg.Notification, log)
 //	group.Go(func() error { return notices.Run(ctx) })

@@ -73,7 +73,7 @@ func mailDestinations(cfg *config.Notification, host, domain string) ([]destinat
 	var all []destination
 	for _, r := range cfg.Recipients {
 		all = append(all, destination{
-			key: "mail " + r, name: r, timeout: cfg.OpenTimeout + cfg.ReadTimeout,
+			key: "mail " + r, name: r, isMail: true, timeout: cfg.OpenTimeout + cfg.ReadTimeout,
 			send: func(ctx context.Context, n notice) error { return s.send(ctx, n, r) },
 		})
 	}
@@ -275,6 +275,9 @@ func (s *mailServer) compose(n notice) (*mail.Msg, error) {
 	msg.Subject(n.subject())
 	msg.SetDateWithValue(n.time)
 	msg.SetMessageIDWithValue(n.id)
+	if n.alarms != nil && !n.alarms[0].IsOpen() { // mail programs show both in one thread
+		msg.SetGenHeader(mail.HeaderInReplyTo, "<"+messageID(n.alarms[0], n.alarms[0].Down)+">")
+	}
 	// Keeps vacation programs from answering (RFC 3834).
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")
 	msg.SetBodyString(mail.TypeTextPlain, n.body())

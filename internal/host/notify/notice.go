@@ -7,20 +7,27 @@ import (
 	"strings"
 	"time"
 
+	"murakumo/internal/core/alarm"
 	"murakumo/internal/core/failover"
 )
 
-// notice is what all destinations are sent about one transition.
+// notice is what all destinations are sent about one transition, or about alarms.
 type notice struct {
 	failover.Transition
+	// alarms are those whose latest messages it has. Then the transition has only a name and a status.
+	alarms []alarm.Alarm
 	// id is a unique Message-ID, without the brackets. All attempts and
 	// destinations share it: if a server accepted a notice and its response was
 	// lost, the recipient's program can recognise the second copy.
 	id   string
-	host string    // the name of this node
-	time time.Time // of the transition
-	text string    // one sentence for a person
+	host string        // the name of this node
+	time time.Time     // of the transition
+	text string        // one sentence for a person
+	held time.Duration // from time until it was queued
 }
+
+// expiry returns when delivery is no longer attempted.
+func (n *notice) expiry() time.Time { return n.time.Add(n.held + maxAge) }
 
 // newNotice returns the notice of a transition; why explains it, "" by its reason. It returns
 // an error if the transition cannot be written into a header.
@@ -81,18 +88,24 @@ func (n *notice) previous() string {
 
 // subject returns the subject of a mail. Filters of operators search for it.
 func (n *notice) subject() string {
+	if n.alarms != nil {
+		return n.alarmSubject()
+	}
 	return fmt.Sprintf("[%s] %s/%s => %s", n.Kind, n.Name, n.Addr, n.Status)
 }
 
 // body returns the text of a mail in ASCII. Filters of operators search for the
 // first three lines.
 func (n *notice) body() string {
+	if n.alarms != nil {
+		return n.alarmBody()
+	}
 	return fmt.Sprintf("Address: %s\nName: %s\nStatus: %s\n\n%s\nReported by %s at %s, transition %d.\n",
 		n.Addr, n.Name, n.Status, n.text, n.host, n.time.Format(time.RFC3339), n.Number)
 }
 
 const (
-	checkFails = "its health check fails, so DNS no longer returns it"
+	checkFails = "its health check fails"
 	// maxFound is how many bytes of a check's error a notice has. A line of a mail has 998 at most.
 	maxFound = 400
 )
@@ -112,7 +125,7 @@ func CheckFound(failure string) string {
 func explanation(t failover.Transition) string {
 	switch t.Status {
 	case "healthy":
-		return "its health check succeeds, so DNS returns it again"
+		return "its health check succeeds again"
 	case "unhealthy":
 		return checkFails
 	}

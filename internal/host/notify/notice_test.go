@@ -21,7 +21,7 @@ func TestNoticeText(t *testing.T) {
 Name: web
 Status: unhealthy
 
-web at 10.0.0.55 is unhealthy (was healthy): its health check fails, so DNS no longer returns it.
+web at 10.0.0.55 is unhealthy (was healthy): its health check fails.
 Reported by server-02 at 2026-03-01T04:05:06+09:00, transition 3.
 `
 	if n.body() != want {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/alarm"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/wake"
@@ -39,7 +40,8 @@ type destination struct {
 	// must not be logged.
 	key string
 	// name is what the log shows.
-	name string
+	name   string
+	isMail bool
 	// send makes one attempt and returns soon after ctx is done. Errors that do
 	// not wrap errPermanent are retried.
 	send func(ctx context.Context, n notice) error
@@ -49,6 +51,11 @@ type destination struct {
 
 // Notifier sends notices to all configured destinations.
 type Notifier struct {
+	// OnHeld is called when a mail begins to wait for [Notifier.ReleaseMails], and OnSent when a destination
+	// has accepted the latest message of an alarm. Set them before Run. They must not block.
+	OnHeld func()
+	OnSent func(a alarm.Alarm, mark string)
+
 	host    string
 	log     *slog.Logger
 	changed wake.Signal // set when a worker may have to be started
@@ -56,7 +63,8 @@ type Notifier struct {
 
 	mu       sync.Mutex // guards what follows, and the last fields of each worker
 	workers  []*worker
-	finished bool // Run has returned
+	held     map[string]*heldMails // by service; nil: no mail is held
+	finished bool                  // Run has returned
 }
 
 // worker sends the notices of one destination.
@@ -150,24 +158,36 @@ func (n *Notifier) use(destinations []destination) {
 // person; if it is empty, the reason of the transition does. Notify never blocks.
 func (n *Notifier) Notify(t failover.Transition, why string) {
 	msg, err := newNotice(t, why, n.host, time.Now())
-	n.enqueue(msg, err)
+	if n.isValid(err) {
+		isHeld := n.hold(msg)
+		n.enqueue(msg, func(d destination) bool { return !isHeld || !d.isMail })
+	}
 }
 
 // NotifyFailure queues the notice that a hook or a virtual IP failed, and why. It never
 // blocks.
 func (n *Notifier) NotifyFailure(t failover.Transition, why string) {
 	msg, err := newFailureNotice(t, why, n.host, time.Now())
-	n.enqueue(msg, err)
+	if n.isValid(err) {
+		n.enqueue(msg, func(destination) bool { return true })
+	}
 }
 
-func (n *Notifier) enqueue(msg notice, err error) {
+func (n *Notifier) isValid(err error) bool {
 	if err != nil {
 		n.log.Error("dropped an invalid notice", "error", err)
-		return
 	}
+	return err == nil
+}
+
+// enqueue queues a notice for the destinations that it is for.
+func (n *Notifier) enqueue(msg notice, isFor func(destination) bool) {
 	var lost []func()
 	n.mu.Lock()
 	for _, w := range n.workers {
+		if !isFor(w.destination) {
+			continue
+		}
 		name := w.destination.name
 		if n.finished {
 			lost = append(lost, func() { n.drop(name, msg, errors.New("the daemon has stopped")) })
@@ -278,7 +298,7 @@ func (n *Notifier) attempt(ctx context.Context, w *worker, msg notice) outcome {
 	d := w.destination
 	n.mu.Unlock()
 	// A configured timeout may be hours; the attempt still ends at maxAge.
-	deadline := time.Now().Add(min(d.timeout, time.Until(msg.time.Add(maxAge))))
+	deadline := time.Now().Add(min(d.timeout, time.Until(msg.expiry())))
 	sendCtx, cancel := context.WithDeadline(ctx, deadline)
 	err := d.send(sendCtx, msg)
 	cancel()
@@ -290,7 +310,7 @@ func (n *Notifier) attempt(ctx context.Context, w *worker, msg notice) outcome {
 		o = dropped
 	case err != nil && errors.Is(context.Cause(ctx), errRemoved):
 		o, err = dropped, errRemoved
-	case err != nil && now.Sub(msg.time) >= maxAge:
+	case err != nil && !now.Before(msg.expiry()):
 		o, err = dropped, expiryError(err)
 	case err != nil:
 		o = delayed
@@ -304,6 +324,9 @@ func (n *Notifier) attempt(ctx context.Context, w *worker, msg notice) outcome {
 
 	switch o {
 	case sent:
+		for _, a := range msg.alarms {
+			n.OnSent(a, d.mark())
+		}
 		n.dropped.Clear(problem.NoticeDropped.With(problem.Destination{Destination: d.name}))
 		n.log.Info("sent notice: "+msg.Status, append(msg.logAttrs(d.name), "after", now.Sub(msg.time))...)
 	case dropped:
@@ -351,5 +374,8 @@ func (n *Notifier) Problems() []problem.Problem {
 }
 
 func (n *notice) logAttrs(destination string) []any {
+	if n.alarms != nil {
+		return []any{"alias", n.Name, "status", n.Status, "kind", "outage", "outage", n.alarms[0].ID, "destination", destination}
+	}
 	return append(n.LogAttrs(), "destination", destination)
 }

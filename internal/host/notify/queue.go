@@ -1,6 +1,9 @@
 package notify
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// maxWaiting is the length of a notice queue. Only a service that flaps
@@ -53,11 +56,20 @@ func (q *queue) add(n notice) (removed notice, full bool) {
 	return removed, true
 }
 
+// remove removes notices that are needless, but not one that is being sent.
+func (q *queue) remove(isNeedless func(notice) bool) {
+	first := 0
+	if q.sending {
+		first = 1
+	}
+	q.waiting = append(q.waiting[:first:first], slices.DeleteFunc(q.waiting[first:], isNeedless)...)
+}
+
 // expire removes the notices that are too old and returns them. It must not be
 // called while a notice is being sent.
 func (q *queue) expire(now time.Time) []notice {
 	n := 0
-	for n < len(q.waiting) && now.Sub(q.waiting[n].time) >= maxAge {
+	for n < len(q.waiting) && !now.Before(q.waiting[n].expiry()) {
 		n++
 	}
 	expired := q.waiting[:n:n]
@@ -72,7 +84,7 @@ func (q *queue) next(now time.Time) (n notice, wait time.Duration, ok bool) {
 		return notice{}, 0, false
 	}
 	if wait := q.retryAt.Sub(now); wait > 0 {
-		untilExpiry := maxAge - now.Sub(q.waiting[0].time)
+		untilExpiry := q.waiting[0].expiry().Sub(now)
 		return notice{}, max(min(wait, untilExpiry), time.Nanosecond), false
 	}
 	q.sending = true

@@ -45,6 +45,30 @@ type webhookBody struct {
 	Reason     string `json:"reason"`
 	Transition uint64 `json:"transition"`
 	Text       string `json:"text"`
+	// Only the kind outage has these.
+	Outage  string  `json:"outage,omitempty"`
+	Subject string  `json:"subject,omitempty"`
+	Seconds float64 `json:"seconds,omitempty"`
+}
+
+// post returns the JSON of a notice.
+func (n *notice) post(id string) webhookBody {
+	body := webhookBody{
+		ID: id, Time: n.time.UTC().Format("2006-01-02T15:04:05.000Z07:00"), Host: n.host,
+		Name: n.Name, Status: n.Status, Text: n.text,
+	}
+	if n.alarms == nil {
+		body.Kind, body.Address = strings.ToLower(n.Kind.String()), n.Addr.String()
+		body.Previous, body.Reason, body.Transition = n.previous(), string(n.Reason), n.Number
+		return body
+	}
+	a := n.alarms[0]
+	body.Kind, body.Outage = "outage", a.ID
+	body.Subject, body.Seconds = string(a.Kind), a.Latest().Seconds
+	if !a.IsOpen() {
+		body.Previous = a.Down.Status.String()
+	}
+	return body
 }
 
 // webhook posts notices to one URL.
@@ -117,12 +141,7 @@ func (w *webhook) send(ctx context.Context, n notice) error {
 	// Without the host, which may contain dots: the signed text is
 	// id.timestamp.body.
 	id, _, _ := strings.Cut(n.id, "@")
-	body, err := json.Marshal(webhookBody{
-		ID: id, Time: n.time.UTC().Format("2006-01-02T15:04:05.000Z07:00"), Host: n.host,
-		Kind: strings.ToLower(n.Kind.String()), Name: n.Name, Address: n.Addr.String(),
-		Status: n.Status, Previous: n.previous(), Reason: string(n.Reason), Transition: n.Number,
-		Text: n.text,
-	})
+	body, err := json.Marshal(n.post(id))
 	if err != nil {
 		return fmt.Errorf("compose the request: %w: %w", errPermanent, err)
 	}

@@ -121,7 +121,7 @@ func TestWebhookBody(t *testing.T) {
 		"time": "2026-02-28T19:05:06.070Z", "host": "server-02.example",
 		"kind": "health", "name": "web", "address": "10.0.0.55", "status": "unhealthy", "previous": "healthy",
 		"reason": "failover", "transition": 3.0,
-		"text": "web at 10.0.0.55 is unhealthy (was healthy): its health check fails, so DNS no longer returns it.",
+		"text": "web at 10.0.0.55 is unhealthy (was healthy): its health check fails.",
 	}
 	if !reflect.DeepEqual(body, want) {
 		t.Errorf("body %v,\nwant %v", body, want)

@@ -50,10 +50,10 @@ func TestAlertsOfScrapes(t *testing.T) {
     - {labels: '{alertname="MurakumoSeveralActiveNodes",cluster="split"}', value: 1}
     - {labels: '{alertname="MurakumoNoActiveNode",cluster="down"}', value: 1}
     - {labels: '{alertname="MurakumoNoBackend",cluster="down"}', value: 1}
-  - expr: count by (cluster, kind) (ALERTS{alertstate="firing",alertname="MurakumoOutage"})
-    eval_time: 2m
+  - expr: count by (alertname, cluster, kind, name) (ALERTS{alertstate="firing",severity="critical",cluster="down"})
+    eval_time: 3m
     exp_samples:
-    - {labels: '{cluster="down",kind="service"}', value: 1}
+    - {labels: '{alertname="MurakumoOutage",cluster="down",kind="service",name="db"}', value: 1}
   - expr: ALERTS{cluster=""}
     eval_time: 2m
 `)

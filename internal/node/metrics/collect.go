@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/report/doctor"
 )
 
-func (s sender) findings(all []doctor.Finding) {
+func (s sender) findings(all []doctor.Finding, outages doctor.Outages) {
 	type series struct {
 		*prometheus.Desc
 		labels [6]string
@@ -27,7 +27,7 @@ func (s sender) findings(all []doctor.Finding) {
 		}
 	}
 	for _, f := range all[:min(len(all), maxLabels)] {
-		send(findings, string(f.Kind), f.Severity().String(), f.Host, f.Alias, string(f.Code), alertOf(f))
+		send(findings, string(f.Kind), f.Severity().String(), f.Host, f.Alias, string(f.Code), alertOf(f, outages))
 		for _, fault := range f.Faults.Codes() {
 			send(faults, f.Severity().String(), f.Host, f.Alias, string(f.Code), string(fault))
 		}
@@ -38,20 +38,37 @@ func (s sender) findings(all []doctor.Finding) {
 }
 
 // states sends the worst ones. Each host sends its own listeners and resolver.
-func (s sender) states(a doctor.Assessment) {
+func (s sender) states(a doctor.Assessment, outages doctor.Outages) {
 	own, sent := a.Own(), 0
 	for _, standing := range a.Subjects {
 		if sent < maxLabels && (standing.Kind == availability.Service || standing.Host == own) {
 			s.gauge(states, 1, string(standing.Kind), standing.Name, standing.State.String())
+			if _, isOut := outages[standing.Subject]; isOut {
+				s.gauge(outage, weightOf(standing, outages), string(standing.Kind), standing.Name)
+			}
 			sent++
 		}
 	}
 }
 
+// weightOf returns the value of murakumo_outage.
+func weightOf(s doctor.Standing, outages doctor.Outages) float64 {
+	switch {
+	case outages.IsPartOfService(s):
+		return 0
+	case s.State == availability.Down:
+		return 2
+	}
+	return 1
+}
+
 // alertOf returns the alert to which MurakumoProblem leaves a finding, "" for none. The alert of a
 // row does not cover the harm to a service, by which the severity of a finding rises.
-func alertOf(f doctor.Finding) string {
+// MurakumoProblem has a cause of MurakumoOutage all the same, as a warning.
+func alertOf(f doctor.Finding, outages doctor.Outages) string {
 	switch row, known := problem.Lookup(f.Code); {
+	case outages.HasCause(f) && f.Severity() == problem.Critical:
+		return "MurakumoOutage"
 	case !known: // of a later release
 	case f.Severity() <= row.Severity:
 		return row.Alert

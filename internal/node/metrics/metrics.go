@@ -181,6 +181,7 @@ var (
 	faults   = metric("fault", "Always 1. Each precise cause of a finding.", "severity", "host", "alias", "code", "fault")
 
 	states = metric("availability", "Always 1. The state of each service, and of the listeners and the resolver of this host.", "kind", "name", "state")
+	outage = metric("outage", "2 if it is down, 1 if a fault hides its state, 0 if it is only down together with a service.", "kind", "name")
 
 	healthy = metric("alias_healthy", "Whether the service behind an alias works on this node; with follow, on any node.", "alias")
 	active  = metric("alias_active", "Whether this node is active for an alias.", "alias")
@@ -227,8 +228,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s := sender(ch)
 	s.gauge(buildInfo, 1, c.Version(), runtime.Version())
 	a := c.Assess(context.Background())
-	s.findings(a.All())
-	s.states(a)
+	outages := a.Outages()
+	s.findings(a.All(), outages)
+	s.states(a, outages)
 	s.excuses(a)
 	c.collectMembers(s)
 	c.collectAliases(s, a)

@@ -45,11 +45,11 @@ func TestServiceOfUntoldHostIsUnknown(t *testing.T) {
 	}
 }
 
-// MurakumoOutage counts all that is down, so it can be firing for another service already.
-func TestOutageHasAlertOfItsOwn(t *testing.T) {
+// The rules make a warning of a finding that is left to MurakumoOutage.
+func TestCauseIsLeftToOutage(t *testing.T) {
 	missing := problem.VIPMissing.With(problem.AliasDetail{Alias: "web"})
 	text := scrapeStandby(t, doctor.Host{Facts: doctor.Facts{Problems: []problem.Problem{missing}}})
-	if !strings.Contains(text, `murakumo_finding{alert="",alias="web",code="vip-missing"`) {
-		t.Errorf("MurakumoProblem leaves the finding to another alert:\n%s", text)
+	if !strings.Contains(text, `murakumo_finding{alert="MurakumoOutage",alias="web",code="vip-missing"`) {
+		t.Errorf("the cause is a critical alert of its own:\n%s", text)
 	}
 }

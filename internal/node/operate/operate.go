@@ -76,6 +76,8 @@ type Commands struct {
 	Options
 	// Reloads counts those under way. systemctl reload does not wait for them.
 	Reloads atomic.Int32
+	// Alarms is set before the node runs.
+	Alarms *Alarms
 
 	nonces    nonces
 	others    factsCache

@@ -1,0 +1,85 @@
+package alarm
+
+import "time"
+
+// This file decides when a host sends a message.
+
+const (
+	// spreadAfter is how long the speaker keeps a new alarm to itself and the other hosts. If it dies
+	// after it has sent the message, they have the ID.
+	spreadAfter = 2 * time.Second
+	// turnLength is how long each host has for a message until the next one sends it, too.
+	turnLength = 10 * time.Second
+)
+
+// Outbox has the messages that the destinations of one host lack. The zero value is empty.
+type Outbox struct {
+	owed     map[delivery]debt
+	authored map[message]bool
+}
+
+// message identifies the beginning or the end of an alarm.
+type message struct {
+	alarm string
+	isEnd bool
+}
+
+func latestOf(a Alarm) message { return message{a.ID, !a.IsOpen()} }
+
+type delivery struct {
+	message
+	destination string
+}
+
+type debt struct {
+	since    time.Time
+	isAuthor bool
+	isQueued bool
+}
+
+// Authored notes that this host has made the latest message of an alarm, so it sends that first.
+func (o *Outbox) Authored(a Alarm) {
+	if o.authored == nil {
+		o.authored = map[message]bool{}
+	}
+	o.authored[latestOf(a)] = true
+}
+
+// Due returns for each destination the alarms whose latest messages this host queues now. It returns
+// each once. Other hosts than the author wait for their [Turn]: by then a destination lacks the
+// message only if the author has died, cannot reach that destination, or does not have it.
+func (o *Outbox) Due(board Board, destinations []string, turn int, now time.Time) map[string][]Alarm {
+	due, owed := map[string][]Alarm{}, map[delivery]debt{}
+	for _, a := range board.List() {
+		for _, destination := range destinations {
+			if !a.isRecent(now) || board.HasReached(a, destination) {
+				continue
+			}
+			key := delivery{latestOf(a), destination}
+			d, isOld := o.owed[key]
+			if !isOld {
+				d = debt{since: now, isAuthor: o.authored[key.message]}
+			}
+			if !d.isQueued && now.Sub(d.since) >= d.wait(a, turn) {
+				d.isQueued = true
+				due[destination] = append(due[destination], a)
+			}
+			owed[key] = d
+		}
+	}
+	o.owed, o.authored = owed, nil
+	return due
+}
+
+func (d debt) wait(a Alarm, turn int) time.Duration {
+	switch {
+	case !d.isAuthor:
+		return spreadAfter + time.Duration(turn+1)*turnLength
+	case a.IsOpen():
+		return spreadAfter
+	}
+	return 0
+}
+
+// IsEmpty reports whether all destinations have all messages.
+func (o *Outbox) IsEmpty() bool { return len(o.owed) == 0 }
