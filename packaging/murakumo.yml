@@ -61,6 +61,8 @@ alias:
     # a host with a better priority takes the duty back after it has been healthy for this long;
     # without this line it does not
 #    preempt: 10m
+    # keys in which this host differs on purpose from the others of the service
+#    may-differ: [check]
     # never two active hosts, also when the network is split; this needs the arbiter below
 #    exclusive: true
     # without vip: whether clients reach the active host only, or each healthy one

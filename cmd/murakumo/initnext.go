@@ -64,7 +64,7 @@ func look(ctx context.Context, client *control.Client, cfg *config.Config, diagn
 func missingVoters(voters []netip.Addr, nodes []doctor.Node) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(voters), func(v netip.Addr) bool {
 		return slices.ContainsFunc(nodes, func(n doctor.Node) bool {
-			return n.Address == v && (n.Own || n.Silent || n.Settings["voters"] != "")
+			return n.Address == v && (n.Own || n.Silent || len(n.Voters) > 0)
 		})
 	})
 }

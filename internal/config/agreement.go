@@ -33,6 +33,8 @@ func (a Agreement) String() string {
 // MustBeEqual reports whether a difference is a warning, where the key is compared.
 func (a Agreement) MustBeEqual() bool { return a == Equal || a == EqualAtVIP }
 
+func (a Agreement) isAtVIP() bool { return a == UsualAtVIP || a == EqualAtVIP }
+
 // OwnAddress stands for the first address of a host in a check, OwnAddress6 for its first one of IPv6
 // if that is not the first of all. Both are for documentation (RFC 5737, RFC 3849), so a check with them is valid.
 const (

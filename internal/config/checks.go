@@ -135,6 +135,7 @@ func (l *loader) finish(file tree.Place) {
 	l.checkChecks(c)
 	l.checkRoleChecks(c)
 	l.checkDuties(c)
+	l.checkExemptions(c)
 	l.checkExclusive(c)
 	l.checkSharedUnits(c)
 	l.checkDatabaseKeys(c)

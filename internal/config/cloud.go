@@ -56,7 +56,7 @@ var cloudForm = form[Cloud]{
 	},
 	schema: commandLine.schema,
 	values: "`aws`, `hetzner`, or a command",
-}
+}.comparedAs((*Cloud).String)
 
 func (l *loader) cloud(v tree.Value, into *Cloud) {
 	argv, at, ok := l.argv(v)

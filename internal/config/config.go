@@ -32,6 +32,7 @@ type Config struct {
 	InitialNodes []string // host, host:port or [v6]:port, as written
 	Host         Host
 	Aliases      []Alias
+	MayDiffer    map[string][]string // the keys that are not compared with other hosts, by alias
 	Static       Static
 	MaxRecords   int
 	Gossip       Gossip

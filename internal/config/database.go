@@ -108,7 +108,7 @@ func replicaKeys(synchronous string) []key[Database] {
 			"With `false`, this host never becomes the primary by itself, only with `mrkmctl promote`. Hosts can differ. Not for Redis or a program."},
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart, Own,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
-		{"key", databaseKeys.protects(), "", AtReload, Equal,
+		{"key", databaseKeys.protects().notCompared(), "", AtReload, Equal,
 			"A [secret that only the data hosts have](database-key.md). A new database needs it. With the word `auth-key`, each host of the cluster can copy the data. " +
 				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one."},
 	}
@@ -133,7 +133,7 @@ func databaseBlock(kind string, keys []key[Database]) form[aliasEntry] {
 		},
 		schema: func() schema.Schema { return object(keys) }, values: "a mapping",
 		keep: func(to, from *aliasEntry) { to.duty.Database = from.duty.Database },
-	}
+	}.notCompared() // see SettingDatabase
 }
 
 // checkTakesOver finds a host whose data no other host could fetch: these servers copy only from a primary. For a program it is

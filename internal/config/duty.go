@@ -82,8 +82,9 @@ const confirmAfter = 200 * time.Millisecond
 // aliasEntry is an alias in the file: its record, its duty, and its check.
 type aliasEntry struct {
 	Alias
-	duty  Duty
-	check HealthCheck
+	duty      Duty
+	check     HealthCheck
+	mayDiffer []string
 }
 
 // What keys of an alias need.
@@ -169,8 +170,10 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"Another node takes over when the active one has been silent for this long. With `exclusive`, the `lease` counts if it is shorter."},
 	{"exclusive", of(func(a *aliasEntry) *bool { return &a.duty.Exclusive }, boolean).protects().unless(func(a *aliasEntry) bool { return !a.duty.Exclusive }), "false", AtStart, Equal,
 		"Two nodes are never active at once, also in a partition. It needs `arbiter`."},
-	{"dns", of(func(a *aliasEntry) *bool { return &a.duty.FollowDuty }, choice([]string{"active", "healthy"}, true, false)).unless((*aliasEntry).hasNoDuty), "", AtReload, Equal,
+	{"dns", of(func(a *aliasEntry) *bool { return &a.duty.FollowDuty }, choice([]string{"active", "healthy"}, true, false)).unless((*aliasEntry).hasNoDuty).comparedAs((*aliasEntry).unusualDNS), "", AtReload, Equal,
 		"Which nodes DNS answers and proxies connect to: only the `active` one, after its `on-activate` succeeded, or each `healthy` one. The default is `active` with `vip` or `units`, otherwise `healthy`."},
+	{"may-differ", of(func(a *aliasEntry) *[]string { return &a.mayDiffer }, exemptKeys), "", AtReload, Own,
+		"Keys in which this host [differs on purpose](#hosts-are-compared) from the others of the service, such as `check`, `resolver` or `proxy.to`."},
 })
 
 // Duty returns the duty of an alias, nil if it has none.
@@ -209,13 +212,25 @@ func (d *Duty) OnlyMovesVIPs() bool {
 
 func (a *aliasEntry) hasNoDuty() bool { return a.duty.Name == "" }
 
+// unusualDNS returns the key dns, unless that follows from other keys.
+func (a *aliasEntry) unusualDNS() string {
+	byDefault := len(a.duty.VIPs) > 0 || len(a.duty.Units) > 0 || a.duty.Exclusive || a.duty.Follows
+	switch {
+	case a.duty.FollowDuty == byDefault:
+		return ""
+	case a.duty.FollowDuty:
+		return "active"
+	}
+	return "healthy"
+}
+
 func (a *aliasEntry) confirmsAsUsual() bool {
 	return a.check.Rule.Confirm == min(confirmAfter, a.check.Rule.Interval)
 }
 
 // entry returns an alias with its duty and its check.
 func (c *Config) entry(a Alias) *aliasEntry {
-	e := &aliasEntry{Alias: a}
+	e := &aliasEntry{Alias: a, mayDiffer: c.MayDiffer[a.Name]}
 	if d := c.Duty(a.Name); d != nil {
 		e.duty, e.check.Rule = *d, d.UnitRule
 	}
@@ -233,6 +248,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 		l.checkDatabase(given)
 		e.duty.Exclusive = true
 	}
+	c.addExemptions(e)
 	l.readFollow(given, e)
 	e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
 	readUnitRule(has, e)

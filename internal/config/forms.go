@@ -202,7 +202,7 @@ var commandLine = form[Command]{
 	},
 	schema: schema.Command,
 	values: "a command",
-}
+}.comparedAs(func(*Command) string { return "a program" }) // its path and its arguments are the host's own
 
 // regexpList is a list of regular expressions that ignore case. In `a, b` a comma within
 // brackets or braces separates nothing.

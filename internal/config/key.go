@@ -41,7 +41,9 @@ type form[T any] struct {
 	// values describes the possible values in the reference, such as 1…65535.
 	values string
 	// keep copies the value, for settings that a reload does not change.
-	keep       func(to, from *T)
+	keep func(to, from *T)
+	// compare replaces the printed value in the comparison of hosts; nil: it does not.
+	compare    comparison[T]
 	needs      need
 	isOld      bool // see old
 	needsValue bool // see protects
@@ -73,6 +75,8 @@ func of[T, V any](field func(*T) *V, f form[V]) form[T] {
 		schema: f.schema,
 		values: f.values,
 		keep:   func(to, from *T) { *field(to) = *field(from) },
+
+		compare: func(from *T, respell func(string) string) (string, string) { return f.compared(field(from), respell) },
 
 		needsValue: f.needsValue,
 	}

@@ -15,7 +15,7 @@ import (
 
 // topKeys are the keys of the file, in the order of the reference.
 var topKeys = []key[Config]{
-	{"auth-key", authKeys, required, AtReload, Equal,
+	{"auth-key", authKeys.notCompared(), required, AtReload, Equal,
 		"The cluster's shared secret. A value that begins with `/` is the path of a file that contains it. In a sequence the first one encrypts and all decrypt."},
 	{"address", of(func(c *Config) *[]netip.Addr { return &c.Bind }, bindAddresses), "0.0.0.0", AtStart, Own,
 		"Where DNS listens."},

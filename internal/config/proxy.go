@@ -91,7 +91,7 @@ const (
 var proxyKeys = []key[Proxy]{
 	{"network", of(func(p *Proxy) *bool { return &p.UDP }, choice([]string{"tcp", "udp"}, false, true)), "tcp", AtReload, EqualAtVIP,
 		"`udp` passes datagrams: a client's address keeps its backend until `idle-timeout`."},
-	{"listen", of(func(p *Proxy) *netip.AddrPort { return &p.Listen }, listenAddress), required, AtReload, EqualAtVIP,
+	{"listen", of(func(p *Proxy) *netip.AddrPort { return &p.Listen }, listenAddress).notCompared(), required, AtReload, EqualAtVIP,
 		"Where clients connect. `0.0.0.0` is every IPv4 address, `[::]` every address of both families."},
 	{"share-port", of(func(p *Proxy) *bool { return &p.SharePort }, boolean), "false", AtReload, Own,
 		"Never leave the port to a backend on this host. Set it if that service listens only at its own address, or never runs here."},

@@ -21,10 +21,11 @@ type scriptParser func(text string) (*expr.Script, error)
 
 func scriptForm(parse scriptParser) form[*expr.Script] {
 	return form[*expr.Script]{
-		read:   func(l *loader, v tree.Value, into **expr.Script) { l.script(v, parse, into) },
-		print:  printScript,
-		schema: schema.Command,
-		values: "an expression, or a command",
+		read:    func(l *loader, v tree.Value, into **expr.Script) { l.script(v, parse, into) },
+		print:   printScript,
+		compare: compareScript,
+		schema:  schema.Command,
+		values:  "an expression, or a command",
 	}
 }
 

@@ -21,7 +21,8 @@ var unitList = listing("names of units, one or several", "the name of a unit of 
 	if len(*read) > maxUnits {
 		l.Problem(v.Place, v.Key, "has %d units, and %d are allowed", len(*read), maxUnits)
 	}
-}).also(notBlank[string]("the name of a unit of systemd, or several"))
+}).also(notBlank[string]("the name of a unit of systemd, or several")).
+	comparedAs(func(units *[]string) string { return count(len(*units), "unit") }) // distributions have other names
 
 const deviceForm = "the path of a block device, such as /dev/drbd0"
 

@@ -58,7 +58,17 @@ const vipForm = "an address with the length of its subnet, such as 10.0.0.100/24
 
 // vipList is one VIP or several.
 var vipList = shortest(listing("`address/length[ interface][ exact]`, one or several", vipForm, func(_ *loader, text string) (VIP, error) { return parseVIP(text) },
-	tree.Stringer).also(notBlank[VIP](vipForm)))
+	tree.Stringer).also(notBlank[VIP](vipForm))).comparedAs(prefixesOf)
+
+// prefixesOf returns virtual IPs without their interfaces, which are the host's own.
+func prefixesOf(vips *[]VIP) string {
+	var all []string
+	for _, v := range *vips {
+		all = append(all, v.Prefix.String())
+	}
+	slices.Sort(all)
+	return strings.Join(all, ", ")
+}
 
 func parseVIP(text string) (VIP, error) {
 	words := strings.Fields(text)

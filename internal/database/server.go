@@ -155,6 +155,9 @@ type ServerOptions struct {
 	// Synchronous is how many replicas acknowledge a commit. With 0, the server need not be able to
 	// wait for replicas.
 	Synchronous int
+	// KeptSynchronous reports whether commits have had to wait for replicas since the daemon started,
+	// whatever Synchronous is: a successor keeps the promise of its predecessor. It may be nil.
+	KeptSynchronous func() bool
 	// Unit is the systemd unit of the server; "": the distribution's unit for the data directory.
 	Unit string
 	// Keys returns the current secrets of the database, or else of the cluster. During a key rotation,
@@ -182,6 +185,11 @@ type ServerOptions struct {
 	// Attend is set only in a worker. It returns when a daemon wants the copy, or wants it to end.
 	Attend func() error
 	Log    *slog.Logger
+}
+
+// IsSynchronous reports whether the daemon decides what the commits of the server wait for.
+func (o ServerOptions) IsSynchronous() bool {
+	return o.Synchronous > 0 || o.KeptSynchronous != nil && o.KeptSynchronous()
 }
 
 // Workers run the two ends of a copy in worker processes, each of which has its own driver. If no

@@ -130,7 +130,7 @@ func (l *lexer) shellWord(t *token) (word string, ok bool) {
 func writeProgram(w *writer, argv []string) {
 	w.WriteByte('/')
 	writeWord(w, strings.TrimPrefix(argv[0], "/"))
-	if w.hideSecrets && len(argv) > 1 {
+	if w.hideSecrets && w.respell == nil && len(argv) > 1 {
 		w.WriteString(" …") // an argument may be a password
 		return
 	}

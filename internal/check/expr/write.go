@@ -57,6 +57,7 @@ func (s *Script) write(w *writer) {
 type writer struct {
 	strings.Builder
 	hideSecrets bool
+	respell     func(string) string // set only by Comparable
 }
 
 // operand writes an operand of and, or or not, in parentheses if it needs them.
@@ -91,6 +92,9 @@ func (c *chain) write(w *writer) {
 }
 
 func (c Call) write(w *writer) {
+	if w.respell != nil {
+		c = c.respelled(w.respell)
+	}
 	if c.argv != nil {
 		writeProgram(w, c.argv)
 		return

@@ -71,7 +71,7 @@ func (d *dutyStep) preemptOf(c Candidate) time.Duration {
 // couldPreempt reports whether a candidate is better than this node, and could follow it.
 func (d *dutyStep) couldPreempt(c Candidate) bool {
 	wants := d.at.Rank == 0 || c.Preempt > 0
-	return wants && d.couldFollow(c) && c.chance() == good && c.compareMerit(d.self()) < 0
+	return wants && !c.Differs && d.couldFollow(c) && c.chance() == good && c.compareMerit(d.self()) < 0
 }
 
 // preemption returns why this node gives the duty to a better one.

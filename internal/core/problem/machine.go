@@ -64,7 +64,8 @@ var (
 	DutyDiffers = Define[Difference](Row{
 		Code: "duty-differs", Kind: KindSettings, Severity: Warning,
 		Title: "{setting} differs", Reason: "{values}",
-		Remedy: "Use the same on all hosts. Until then, a failover can change the addresses of the service, fail, or give one address to two hosts.",
+		Remedy: "Use the same on all hosts. Until then, clients can get another service after a failover, or none, so a standby that differs goes last. " +
+			"If a host differs on purpose, list the key under may-differ of the alias there.",
 	})
 	CheckLacking = Define[CheckedElsewhere](Row{
 		Code: "check-lacking", Kind: KindSettings, Severity: Warning,

@@ -136,6 +136,12 @@ var (
 		Title: "commits of {alias} on {host} wait for too few replicas", Reason: "{detail}",
 		Remedy: "Start the other replicas, or lower synchronous.",
 	})
+	promiseKept = Define[problem.AliasDetail](problem.Row{
+		Code: "promise-kept", Severity: problem.Warning,
+		Title: "the primary of {alias} on {host} keeps the promise of its predecessor", Reason: "{detail}",
+		Remedy: "Write the value in force into the file there, and restart murakumo. If less is meant, write that on all data hosts and restart them, " +
+			"or run on {host}: mrkmctl lower-promise {alias}",
+	})
 	noWrites = Define[problem.AliasDetail](problem.Row{
 		Code: "refuses-writes", Severity: problem.Critical, Clients: problem.AllClients,
 		Title: "the primary of {alias} on {host} refuses writes", Reason: "{detail}",
@@ -416,6 +422,7 @@ func (h Host) primaryProblems(alias string) (all List) {
 	all.Add(d.Unsent.Any() && !d.CommitsWait(), sendsNothing.With(detail(d.Unsent.String())).Because(d.Unsent))
 	all.Add(!d.SilentSince.IsZero(), silent.With(problem.AliasDetail{Alias: alias, Since: d.SilentSince}).Because(d.Faults.Silent))
 	all.Add(d.isLax() && !d.Blocked() || d.ReliesOnOutsiders(), lax.With(detail(d.Waits())))
+	all.Add(d.KeptPromise != "", promiseKept.With(detail(d.KeptPromise+" is in force, although its file has "+d.OwnPromise)))
 	all.Add(d.NoWrites != "", d.noWritesProblem(alias))
 	all.Add(d.Unwritable && d.NoWrites == "", h.unwritableProblem(alias))
 	if d.ShutsOut.Any() {

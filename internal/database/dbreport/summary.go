@@ -74,7 +74,7 @@ type Summary struct {
 	NewestIsBound bool `json:"newest_is_bound,omitempty"`
 
 	// A primary confirms a commit when Acks of the SyncReplicas have the transaction. Confirming are
-	// the SyncReplicas that follow now. Synchronous and Strict are from the configuration.
+	// the SyncReplicas that follow now. Synchronous and Strict are the values in force.
 	Acks         int          `json:"need,omitempty"`
 	SyncReplicas []netip.Addr `json:"group,omitempty"`
 	Confirming   []netip.Addr `json:"confirming,omitempty"`
@@ -113,6 +113,10 @@ type Summary struct {
 	StillCommits bool `json:"still_commits,omitempty"`
 	// RepairsAgain reports that a host is out because repairs have failed, and will try another one. It stays on this host.
 	RepairsAgain bool `json:"-"`
+	// KeptPromise has the keys that a primary keeps from its predecessor, and OwnPromise their weaker
+	// values in its file. Both stay on this host.
+	KeptPromise string `json:"-"`
+	OwnPromise  string `json:"-"`
 	// ShutsOut is why clients cannot connect to a primary. It stays on this host.
 	ShutsOut problem.Faults `json:"-"`
 	// CommitsWaitSince is since when no replica has acknowledged the commits that wait on a primary.

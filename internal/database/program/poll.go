@@ -33,7 +33,7 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && !a.Loading {
-		if s.Synchronous > 0 { // otherwise the operator owns that setting
+		if s.IsSynchronous() { // otherwise the operator owns that setting
 			s.overruled = s.overruled.after(a, s.primary.syncGroup.Acks, time.Now())
 		}
 		return s.toStatus(a), nil
@@ -224,7 +224,7 @@ func (s *Server) toStatus(a Answer) database.Status {
 
 // syncGroupOf returns the sync group that is in effect on a primary. The caller holds mu.
 func (s *Server) syncGroupOf(a Answer) database.SyncGroup {
-	if !a.Primary || a.Sync == nil || s.Synchronous == 0 {
+	if !a.Primary || a.Sync == nil || !s.IsSynchronous() {
 		return database.SyncGroup{Acks: -1}
 	}
 	// A server that waits for any replica names no hosts, and counts as having the requested ones.

@@ -64,7 +64,7 @@ func (s *Server) expectPromoted(ctx context.Context, timeline Timeline, runID st
 
 // SetSyncGroup changes the replicas that writes wait for.
 func (s *Server) SetSyncGroup(ctx context.Context, _ uint64, g database.SyncGroup) error {
-	if s.Synchronous > 0 {
+	if s.IsSynchronous() {
 		if err := s.controller.SetSyncReplicas(ctx, *s.syncReplicas(g)); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (s *Server) requestedSyncGroup() database.SyncGroup {
 // syncReplicas converts a sync group for the controller. It returns nil if replication is
 // asynchronous.
 func (s *Server) syncReplicas(g database.SyncGroup) *SyncReplicas {
-	if s.Synchronous == 0 {
+	if !s.IsSynchronous() {
 		return nil
 	}
 	isSelf := func(h netip.Addr) bool { return h == s.Self }

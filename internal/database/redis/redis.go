@@ -41,7 +41,7 @@ type controller struct {
 	problems problem.Set // as of the last poll that succeeded
 
 	vips        func() []netip.Addr // nil: there are none
-	synchronous bool                // the daemon owns min-replicas-to-write
+	synchronous func() bool         // the daemon owns min-replicas-to-write
 	// inDaemon is not set in a program, which knows of no pause, and so leaves a server down.
 	inDaemon bool
 	revives  bool // the daemon can start units
@@ -69,6 +69,6 @@ func newController(o database.ServerOptions) *controller {
 		down:        &downServer{config: config, alias: o.Alias, log: o.Log},
 		alias:       o.Alias,
 		vips:        o.VIPs,
-		synchronous: o.Synchronous > 0,
+		synchronous: o.IsSynchronous,
 	}
 }

@@ -137,7 +137,7 @@ func (c *controller) probeWrite(conn *session, state *serverState) error {
 		case isRefusal(r.err, cannotSave):
 			state.NoWrites = saveFails.With(refusesNow)
 			state.Fault = state.NoWrites
-		case isRefusal(r.err, noReplicas) && !c.synchronous: // otherwise the sync group shows that replicas are missing
+		case isRefusal(r.err, noReplicas) && !c.synchronous(): // otherwise the sync group shows that replicas are missing
 			state.NoWrites = tooFewReplicas.With(problem.None{})
 		case isRefusal(r.err, noPermission) && i == 1:
 			state.NoWrites = userMayNotWrite.With(problem.None{})

@@ -126,6 +126,8 @@ type (
 	PromotionOrdered struct{ Lost []netip.Addr }
 	// PromotionCanceled withdraws PromotionOrdered.
 	PromotionCanceled struct{}
+	// PromiseLowered confirms the synchronous and strict of this primary (rule 31, keep the promise).
+	PromiseLowered struct{}
 	// Rebuild orders this host to copy the data of the primary. The old data are kept aside.
 	Rebuild struct{}
 	// YieldOrdered makes a paused host stop its primary or halt its replica, before a replacement.

@@ -149,6 +149,9 @@ func (s *step) maintainSyncGroup() {
 	wanted := s.wantedSyncGroup()
 	settled := s.now.Sub(s.AsPrimary.SyncGroupSince) >= SettleTime
 	switch {
+	case s.duePromise().Promise != s.cfg.promise(): // it is lowered before the sync group
+		t.Promise = s.duePromise()
+		s.writeTopology(t)
 	case s.cfg.Synchronous == 0 && len(t.SyncGroups) > 0:
 		t.SyncGroups = nil
 		s.writeTopology(t)

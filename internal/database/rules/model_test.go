@@ -76,6 +76,7 @@ type model struct {
 	images bool // new hosts have the data of an image
 	hides  bool // servers do not recognise a restored backup
 	floors bool // see withFloors
+	weaker bool // see withWeakerFiles
 	// The last replacement of the data, see withReplacements.
 	replaces   bool
 	twins      bool   // see withTwins
@@ -181,6 +182,9 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		m.castRoles()
 	}
 	m.always = m.confirmers(nobody) - 1
+	if m.weaker = seed&withWeakerFiles != 0; m.weaker {
+		m.makePromise()
+	}
 	m.earlier = m.topology
 	m.lease, m.holder, a.lease, a.takes = 1, 0, 1, true
 	a.inbox = []Event{Polled{m.servers.Poll(0)}, m.activate(0)}

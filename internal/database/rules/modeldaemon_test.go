@@ -144,6 +144,7 @@ func (m *model) store(n Topology) {
 	m.topology, m.doubt = n, false
 	m.noteReplacement(n)
 	m.checkFloor()
+	m.checkPromise()
 	m.version++
 }
 

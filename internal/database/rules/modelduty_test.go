@@ -33,7 +33,7 @@ func (m *model) configOf(i int) Config {
 	cfg := m.rule
 	cfg.Self = modelserver.Addr(i)
 	cfg.ManualPromotionOnly = m.reserved[i]
-	return cfg
+	return m.weaken(i, cfg)
 }
 
 func (m *model) candidacyOf(i int) Candidacy {

@@ -36,7 +36,7 @@ const withLateApply = 1 << 23
 
 // skippedHistories returns where a test begins in each kind of history. It stays below the lowest
 // bit that chooses a kind. Otherwise a random seed would add that kind to all histories of a run.
-func skippedHistories(t *testing.T) uint64 { return (needs.Seed(t) - 1) % (withUnseen / 2) }
+func skippedHistories(t *testing.T) uint64 { return (needs.Seed(t) - 1) % (withWeakerFiles / 2) }
 
 // products is what the seed has chosen.
 type products struct{ pauses, sets, volatile, restarts, lagging, hanging, obedient bool }

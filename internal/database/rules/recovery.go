@@ -39,7 +39,9 @@ const awaitsRelease = "waits with the copy until no group counts on the present 
 
 // LeavesSyncGroup reports whether this host asks the primary for a sync group without it, so that no commit
 // waits when the copy stops its server. With strict, they have to wait if no other replica is left.
-func (s State) LeavesSyncGroup(cfg Config) bool { return s.Recovery.RebuildOrdered && !cfg.Strict }
+func (s State) LeavesSyncGroup(cfg Config) bool {
+	return s.Recovery.RebuildOrdered && !s.InForce(cfg).Strict
+}
 
 // prepareRebuild continues with the newest topology after an operator's order. The order covers any
 // data, also restored and foreign ones.

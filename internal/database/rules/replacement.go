@@ -121,6 +121,7 @@ func (s *step) storeReplacement() {
 		Token:      s.Lease.Token,
 		Timeline:   timeline,
 		SyncGroups: s.groupsAfterPromotion(nil),
+		Promise:    s.Lease.Topology.Promise,
 		Lineage:    Lineage{Promotions: []Promotion{{Timeline: timeline, From: own.Position}}, Replaced: timeline},
 	})
 }

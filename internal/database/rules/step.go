@@ -11,7 +11,7 @@ import (
 // takeover or a task. It never passes a Polled that is older than the last change of the server, and
 // sets the sync group of a poll that overlaps SetSyncGroup to UnknownSyncGroup.
 func Step(cfg Config, state State, now time.Time, env Situation, ev Event) (State, []Effect) {
-	s := &step{State: state, cfg: cfg, now: now, env: env}
+	s := &step{State: state, file: cfg, cfg: state.InForce(cfg), now: now, env: env}
 	s.overridePause(ev)
 	s.trackPause()
 	s.expirePromotion()
@@ -53,7 +53,8 @@ func (s *step) advance() {
 // step is one call of Step: the state that it changes, its inputs, and the effects so far.
 type step struct {
 	State
-	cfg     Config
+	file    Config // as this host has it
+	cfg     Config // with the promise in force
 	now     time.Time
 	env     Situation
 	effects []Effect
@@ -158,6 +159,8 @@ func (s *step) handle(ev Event) {
 		s.Orders.AcceptLoss = true
 	case PromotionOrdered:
 		s.orderPromotion(ev)
+	case PromiseLowered:
+		s.AsPrimary.LowersPromise = s.Phase == Primary
 	case PromotionCanceled:
 		s.Orders.Promotion = PromotionOrder{}
 	case PrimaryAnnounced:

@@ -40,7 +40,8 @@ func (s State) role() dbreport.Role {
 }
 
 // Summary returns the part of a summary that follows from the state. The daemon adds the rest.
-func (s State) Summary(cfg Config) dbreport.Summary {
+func (s State) Summary(file Config) dbreport.Summary {
+	cfg := s.InForce(file)
 	adopted := s.Data.SystemID != ""
 	d := dbreport.Summary{
 		Role:        s.role(),
@@ -65,6 +66,7 @@ func (s State) Summary(cfg Config) dbreport.Summary {
 		Unproven:    s.Data.Assessment.Grade == Unproven || s.Data.Assessment.Grade == Foreign,
 		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},
 	}
+	d.KeptPromise, d.OwnPromise = s.KeptPromise(file)
 	d.ShutsDown, d.ShutsDownSince = oneLine(s.AsPrimary.Shutdown.Refusal), s.AsPrimary.Shutdown.Since
 	d.RepairsAgain = s.Phase == NeedsOperator && s.Recovery.FailedRepairs > 0 && !s.Data.HasOrphanedCommits
 	if !s.Server.Up { // it waits for its own server first

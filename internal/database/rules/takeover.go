@@ -39,8 +39,9 @@ func (s *step) take(ev Take) {
 	s.Lease = LeaseState{Token: ev.Token, Topology: ev.Topology, CallerWaits: true}
 	s.Process.Fence = ev.Token
 	knownHosts := s.Data.Watermark.DataHosts
-	s.recordTopology(ev.Topology)
 	topologyIsLost := ev.Topology.SystemID == "" && s.Data.SystemID != ""
+	s.inheritPromise(ev)
+	s.recordTopology(ev.Topology)
 	if ev.Doubtful || topologyIsLost {
 		s.requireAllHosts(knownHosts)
 	}
@@ -289,6 +290,8 @@ func (s *step) topologyWritten(t Topology, err error) {
 		s.Data.Watermark.IsSuperseded = false // these are the new data
 	}
 	s.Lease.StoredGroupNeedsNoAcks = t.hasGroupWithoutAcks()
+	s.Lease.Topology.Promise = t.Promise
+	s.cfg = s.InForce(s.file)
 	switch {
 	case s.Phase == Primary:
 		s.Lease.Topology = t
@@ -320,8 +323,9 @@ func (s *step) writeFailed(t Topology, err error) {
 		return
 	}
 	before := s.Lease.Topology
-	t.DataHosts = before.DataHosts // so that lead writes changes of these two fields again
+	t.DataHosts = before.DataHosts // so that lead writes changes of these fields again
 	t.Lineage = before.Lineage
+	t.Promise = before.Promise
 	for _, group := range before.SyncGroups {
 		t = t.with(group)
 	}

@@ -27,6 +27,8 @@ type Topology struct {
 	Lineage Lineage `json:"lineage,omitzero"`
 	// Floor is how far commits were confirmed a few seconds ago. Earlier releases store none.
 	Floor Floor `json:"floor,omitzero"`
+	// Promise is what commits have to wait for. Earlier releases store none.
+	Promise StoredPromise `json:"promise,omitzero"`
 }
 
 // equalExceptFloor reports whether two topologies differ at most in their floors.

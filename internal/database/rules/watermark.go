@@ -37,9 +37,11 @@ type Watermark struct {
 	// them.
 	Lineage   Lineage      `json:"lineage,omitzero"`
 	DataHosts []netip.Addr `json:"hosts,omitempty"`
+	// Promise is that of the latest topology.
+	Promise StoredPromise `json:"promise,omitzero"`
 }
 
-// recordTopology copies the promotions and the data hosts of a topology into the watermark.
+// recordTopology copies the promotions, the promise and the data hosts of a topology into the watermark.
 func (s *step) recordTopology(t Topology) {
 	if t.SystemID == "" || s.predatesReplacement(t) {
 		return
@@ -52,6 +54,7 @@ func (s *step) recordTopology(t Topology) {
 		w.Lineage.Resets = max(w.Lineage.Resets, t.Lineage.Resets)
 	}
 	s.recordLineage(t.lineage())
+	w.Promise = t.promise()
 	if len(t.DataHosts) > 0 {
 		w.DataHosts = t.DataHosts
 	}

@@ -37,6 +37,8 @@ type Database struct {
 	endings     *endingWatcher
 	// workedAt is [rules.State.PrimaryWorkedAt] of the state that the latest health check has judged.
 	workedAt atomic.Pointer[time.Time]
+	// wasSynchronous is [database.ServerOptions.KeptSynchronous]. It stays set, so that the driver can end the waiting, too.
+	wasSynchronous atomic.Bool
 }
 
 // dbBase is what all parts of a database use. It does not change after newDatabase.
@@ -70,7 +72,7 @@ func assembleDatabase(base *dbBase) *Database {
 func (x *Duty) newDatabase(cfg *config.Database) *Database {
 	base := &dbBase{shared: x.shared, name: x.name, cfg: cfg, duty: x}
 	db := assembleDatabase(base)
-	base.server = x.newServer(cfg, db.progress.recordBytes)
+	base.server = x.newServer(cfg, db.wasSynchronous.Load, db.progress.recordBytes)
 	watermarks := watermarkStore{base}
 	systemID, watermark := watermarks.load()
 	ofRules := rules.Config{
@@ -106,6 +108,9 @@ func (db *Database) afterStep(cfg rules.Config) func(rules.State) {
 	publisher := &dbPublisher{dbBase: db.dbBase, config: cfg}
 	var before []problem.Code
 	return func(s rules.State) {
+		if s.InForce(cfg).Synchronous > 0 {
+			db.wasSynchronous.Store(true)
+		}
 		publisher.publish(s)
 		db.endings.noteStep(s)
 		if harms := db.harms(); !slices.Equal(harms, before) {

@@ -1,6 +1,7 @@
 package duty
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -34,6 +35,7 @@ func (f dbFacts) situation() rules.Situation {
 			at.Silent = append(at.Silent, host)
 		}
 	}
+	at.SamePromise = samePromise(view, f.name)
 	for _, e := range exclusive.Candidates(view, f.name) {
 		if e.Candidate().Asynchronous {
 			at.Asynchronous = append(at.Asynchronous, e.Owner)
@@ -49,6 +51,18 @@ func (f dbFacts) situation() rules.Situation {
 		}
 	}
 	return at
+}
+
+// samePromise returns [rules.Situation.SamePromise].
+func samePromise(view *catalog.View, name string) (hosts []netip.Addr) {
+	own := publishedDefinition(view, name, view.Self())
+	for _, host := range exclusive.Others(view, name) {
+		member, _ := view.Member(host)
+		if member.Status == catalog.Alive && own.ProvesEqual(publishedDefinition(view, name, host), "synchronous", "strict") {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
 }
 
 // candidacy returns the input of [rules.State.Obstacle], and the reason for a pause.

@@ -142,6 +142,26 @@ func (o Orders) ClearLoss(ctx context.Context) bool {
 	return true
 }
 
+// LowerPromise lets the file of this primary count, and returns the keys that it has kept against that file, and
+// their new values. It waits until the arbiter has stored them.
+func (o Orders) LowerPromise(ctx context.Context) (kept, now string, err error) {
+	s := o.runner.State()
+	if kept, now = s.KeptPromise(o.runner.Config); kept == "" {
+		return "", "", nil
+	}
+	o.pass(ctx, "lowered the promise from "+kept+" to "+now, rules.PromiseLowered{})
+	isLowered := func(s rules.State) bool {
+		still, _ := s.KeptPromise(o.runner.Config)
+		return s.Phase == rules.Primary && still == ""
+	}
+	for range 2 { // a test commit that waits for replicas can take the first time
+		if isLowered(o.await(ctx, isLowered)) {
+			return kept, now, nil
+		}
+	}
+	return kept, now, control.Errorf(control.Unavailable, "the arbiter has not stored %s yet. This host goes on trying while it is the primary: mrkmctl why %s", now, o.name)
+}
+
 // CanPromote returns the state of the database, and why this host cannot become the primary.
 func (o Orders) CanPromote(ctx context.Context) (rules.State, error) {
 	s := o.await(ctx, knowsDatabase)

@@ -17,6 +17,7 @@ type dbPublisher struct {
 	hasReads  bool // the alias for reads was published
 	isPrimary bool
 	isPartial bool
+	isStrict  bool
 	hasLease  bool
 	lagRank   uint8
 	// replacesOld reports that a copy is under way because the primary has deleted log.
@@ -58,9 +59,10 @@ func (p *dbPublisher) publish(s rules.State) {
 		p.acceptedLoss = s.Process.AcceptedLoss
 		dbAlerts{p.dbBase}.possibleLoss(p.acceptedLoss.What)
 	}
-	if partial := s.ConfirmsNothing() || s.LeavesSyncGroup(p.config); partial != p.isPartial {
-		p.isPartial = partial
-		p.Records.SetPartial(p.name, partial)
+	partial := s.ConfirmsNothing() || s.LeavesSyncGroup(p.config)
+	if strict := partial && s.InForce(p.config).Strict; partial != p.isPartial || strict != p.isStrict {
+		p.isPartial, p.isStrict = partial, strict
+		p.Records.SetPartial(p.name, partial, strict)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // newServer returns the driver of the product that the configuration names.
-func (x *Duty) newServer(cfg *config.Database, onProgress func(done, total uint64)) product.Server {
+func (x *Duty) newServer(cfg *config.Database, keptSynchronous func() bool, onProgress func(done, total uint64)) product.Server {
 	o := database.ServerOptions{
 		Alias:       x.name,
 		DataDir:     cfg.Data,
@@ -49,7 +49,8 @@ func (x *Duty) newServer(cfg *config.Database, onProgress func(done, total uint6
 		OnKill: func(why string) {
 			x.Journal.Add(journal.Entry{Event: journal.ServerKilled, Alias: x.name, Why: why})
 		},
-		OnProgress: onProgress,
+		OnProgress:      onProgress,
+		KeptSynchronous: keptSynchronous,
 	}
 	if x.NewServer != nil {
 		return x.NewServer(o)

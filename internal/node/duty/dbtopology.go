@@ -57,6 +57,10 @@ func encodeTopology(t rules.Topology) ([]byte, error) {
 		return data, err
 	}
 	t.Floor = rules.Floor{}
+	if data, err = json.Marshal(t); len(data) <= lease.MaxData {
+		return data, err
+	}
+	t.Promise.From = netip.IPv6Unspecified() // then only an order lowers a promise that a successor keeps
 	return json.Marshal(t)
 }
 

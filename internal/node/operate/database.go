@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -51,6 +52,9 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	if err := c.refusePaused(alias); err != nil {
 		return nil, err
 	}
+	if order == control.LowerPromise {
+		return c.lowerPromise(ctx, alias, db)
+	}
 	if order == control.Adopt && db.Orders().IsRestored() {
 		if err := c.refuseRestored(ctx, alias); err != nil {
 			return nil, err
@@ -78,6 +82,21 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 		step.Text += fmt.Sprintf(". With %s, the data are kept with best effort: %s", setting, dbreport.BestEffortRisk)
 	}
 	return []control.Step{step}, nil
+}
+
+// lowerPromise confirms the synchronous and strict of this host, which has to be the primary.
+func (c *Commands) lowerPromise(ctx context.Context, alias string, db *duty.Database) ([]control.Step, error) {
+	if db.Present().Phase != rules.Primary {
+		return nil, control.Errorf(control.Conflict, "the values of the primary count, so nothing was changed: run this on %s", c.primaryLabel(alias, "the next primary"))
+	}
+	kept, now, err := db.Orders().LowerPromise(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case kept == "":
+		return []control.Step{{Alias: alias, Text: "the file of this host counts already"}}, nil
+	}
+	return []control.Step{{Alias: alias, Text: now + " is in force now, in place of " + kept}}, nil
 }
 
 // hasOtherData reports whether an operator has chosen the data of another host, and those of this one are no copy of them.
@@ -241,7 +260,11 @@ func (c *Commands) absent(ctx context.Context, alias string, known []netip.Addr)
 // moveHere moves an alias to this host as soon as that may take over.
 func (c *Commands) moveHere(ctx context.Context, alias string) ([]control.Step, error) {
 	c.awaitReady(ctx, alias, c.View().Self(), callTimeout) // otherwise the move says why
-	return c.Order(ctx, control.Order{Action: control.Move, Alias: alias, To: c.View().Self().String()})
+	o := control.Order{Action: control.Move, Alias: alias, To: c.View().Self().String()}
+	if err := c.refuseOrder(o); err != nil {
+		return nil, err
+	}
+	return c.move(ctx, o, cmp.Or(control.User(ctx), "an operator"), time.Now(), c.unfitFinder(ctx)(alias)) // also if its file differs
 }
 
 // refuseRestored returns why a restored backup on this host cannot become the data of an alias, nil if it can: no other host may have data

@@ -11,9 +11,9 @@ import (
 // This file lets a move lead to a host that goes last; see [catalog.Demotion].
 
 // isWaivable reports whether a move may lead to a host that goes last. Whether it has other faults shows only after the waiver.
-func isWaivable(n roster.Candidate, force bool) bool {
-	isAllowed := force || n.Demoted == catalog.Unreached
-	return n.Demoted != 0 && isAllowed && n.Readiness == roster.Doubtful && !n.HookFailed() && !n.Refused
+// Of a host that differs, refuseDiffering decides before.
+func isWaivable(n roster.Candidate) bool {
+	return n.Demoted != 0 && n.Readiness == roster.Doubtful && !n.HookFailed() && !n.Refused
 }
 
 // waiveDemotion lets the target of a move count as ready for a time. The caller has to call the result.

@@ -59,7 +59,7 @@ func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Dia
 	for i := range cluster.Hosts {
 		h := &cluster.Hosts[i]
 		if h.Machine = machines[h.Address]; h.Own {
-			h.Facts.Settings = settings(c.Config()) // all of them
+			h.Facts.Definitions = definitions(c.Config(), maxDefinitions)
 		}
 	}
 	a := doctor.Assess(cluster)
@@ -193,6 +193,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 		c.measured.Replace(found)
 	}
 	c.addFacts(&r)
+	r.Definitions = definitions(c.Config(), maxDefinitions)
 	r.Databases, r.Watchdog = examined, c.watchdogReport()
 	return &r
 }

@@ -2,12 +2,9 @@ package operate
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"murakumo/internal/config"
@@ -29,8 +26,8 @@ const (
 	answersWithin = 2 * time.Second
 	// takeoversIn is the time in which takeovers are counted.
 	takeoversIn = 15 * time.Minute
-	// maxProblems and maxSettings bound the facts of a host with many aliases. mrkmctl doctor compares all settings.
-	maxProblems, maxSettings = 100, 400
+	// maxProblems bounds the facts of a host with many aliases.
+	maxProblems = 100
 	// maxHarms bounds the problems that harm clients, which come on top: without its problem, a subject seems to be up.
 	maxHarms = 500
 )
@@ -58,9 +55,7 @@ func (c *Commands) CheckProblems() []problem.Problem {
 func (c *Commands) facts() doctor.Facts {
 	var r doctor.Report
 	c.addFacts(&r)
-	if len(r.Settings) > maxSettings {
-		r.Settings = nil
-	}
+	r.Definitions = definitions(c.Config(), toldDefinitions)
 	return r.Facts
 }
 
@@ -91,14 +86,13 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	c.retestVoters()
 	own := c.ownProblems()
 	r.Problems = append([]problem.Problem{}, told(own)...) // never nil: 0.11 would look for them in other fields
-	r.Version, r.Settings, r.Foreign, r.Shared = c.Version(), settings(cfg), c.Gossip.Foreign(), c.Gossip.Shared()
+	r.Version, r.Foreign, r.Shared = c.Version(), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
 	statics := c.checkedStatics()
 	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
 	r.ResolverOf, r.Addresses = c.dnsAliases(), c.interfaceAddresses()
 	occupied := slices.Sorted(maps.Keys(c.occupied()))
 	r.Occupied = occupied[:min(len(occupied), maxHarms)]
-	r.Checked, r.Unchecked = byCheck(cfg)
 	if lasting := c.lasting.Load(); lasting != nil {
 		r.Lasting = (*lasting)[:min(len(*lasting), maxHarms)]
 	}
@@ -138,27 +132,6 @@ func (c *Commands) addFacts(r *doctor.Report) {
 			r.Lost = append(r.Lost, l)
 		}
 	}
-}
-
-// byCheck returns [doctor.Facts.Checked] and [doctor.Facts.Unchecked].
-func byCheck(cfg *config.Config) (checked, unchecked []string) {
-	hasCheck, hasDuty := map[string]bool{}, map[string]bool{}
-	for _, h := range cfg.Checked() {
-		hasCheck[h.Name] = true
-	}
-	for _, d := range cfg.Duties {
-		hasDuty[d.Name] = true
-	}
-	for _, a := range cfg.Aliases {
-		switch {
-		case hasDuty[a.Name]:
-		case hasCheck[a.Name]:
-			checked = append(checked, a.Name)
-		default:
-			unchecked = append(unchecked, a.Name)
-		}
-	}
-	return checked[:min(len(checked), maxProblems)], unchecked[:min(len(unchecked), maxProblems)]
 }
 
 // hearing returns [doctor.Facts.Hearing].
@@ -272,43 +245,4 @@ func lossOf(e journal.Entry, now time.Time) (l doctor.Loss, counts bool) {
 		l.Fault = doctor.Unhealthy
 	}
 	return l, e.Event == journal.Inactive && slices.ContainsFunc(failures, e.Cause.Is) && now.Sub(e.Time) < takeoversIn
-}
-
-// settings returns those that should be the same on all nodes.
-func settings(cfg *config.Config) map[string]string {
-	all := map[string]string{
-		"domain": cfg.Domain, "gossip-node-lifetime": cfg.Gossip.NodeLifetime.String(),
-		"gossip-send-interval": cfg.Gossip.SendInterval.String(), "gossip-receive-timeout": cfg.Gossip.ReceiveTimeout.String(),
-		"voters": voterNames(cfg.Arbiter),
-	}
-	for _, a := range cfg.ActivityChecks {
-		all[doctor.Form.Of(a.Name)] = "activity-check"
-	}
-	for _, d := range cfg.Duties {
-		all[doctor.Form.Of(d.Name)] = "alias"
-		all[doctor.TakeoverAfter.Of(d.Name)] = d.TakeoverAfter.String()
-		all[doctor.Exclusive.Of(d.Name)] = strconv.FormatBool(d.Exclusive)
-		if len(d.Units) > 0 { // their names may differ between distributions
-			all[doctor.Units.Of(d.Name)] = strconv.Itoa(len(d.Units))
-			all[doctor.Fence.Of(d.Name)] = map[bool]string{true: "watchdog"}[d.Fence]
-		}
-		var vips []string
-		for _, v := range d.VIPs { // interfaces may differ
-			vips = append(vips, v.Prefix.String())
-			all[doctor.AliasOfVIP.Of(v.Prefix.Addr().String())] = d.Name
-		}
-		all[doctor.VIP.Of(d.Name)] = strings.Join(vips, ", ")
-		if len(vips) > 0 {
-			all[doctor.Cloud.Of(d.Name)] = d.Cloud.String()
-		}
-	}
-	return all
-}
-
-// voterNames returns the same text for the same voters, in whatever order. a is nil without an arbiter.
-func voterNames(a *config.Arbiter) string {
-	if a == nil {
-		return ""
-	}
-	return strings.Trim(fmt.Sprint(slices.SortedFunc(slices.Values(a.Voters), netip.Addr.Compare)), "[]")
 }

@@ -245,7 +245,7 @@ func (c *Commands) moveEnds(
 		return refuse("no other host can take over %s; mrkmctl why %s says why", s.Name, shell.Word(s.Name))
 	case !publishes:
 		return refuse("%s does not have the service %s", c.label(target), s.Name)
-	case found.onlyFails(next) && force, isWaivable(next, force) && found[target].Fails == "":
+	case found.onlyFails(next) && force, isWaivable(next) && found[target].Fails == "":
 	case found.onlyFails(next):
 		return from, target, refuseFailing(s.Name, next, found[target].Fails)
 	case next.Readiness != roster.Ready, found[target].Fails != "":

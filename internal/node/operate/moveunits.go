@@ -103,7 +103,7 @@ func (c *Commands) problemText(ctx context.Context, alias string, host catalog.O
 
 // takeoverFailure returns what has failed on a host that could not take over an alias.
 func (c *Commands) takeoverFailure(ctx context.Context, alias string, host catalog.Owner) string {
-	if facts, _ := c.factsNow(ctx, host); facts.Settings[doctor.Units.Of(alias)] != "" {
+	if facts, _ := c.factsNow(ctx, host); facts.Definitions[alias].Settings["units"].Hashes != "" {
 		return "the start of the service fails"
 	}
 	return "on-activate fails"

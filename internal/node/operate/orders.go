@@ -207,6 +207,9 @@ func (c *Commands) Order(ctx context.Context, o control.Order) ([]control.Step, 
 	case control.ReadyToStop:
 		return c.awaitSpare(ctx, o), nil
 	case control.Move:
+		if err := c.refuseDiffering(o); err != nil {
+			return nil, err
+		}
 		return c.move(ctx, o, user, time.Now(), c.unfitFinder(ctx)(o.Alias))
 	case control.Restart:
 		return c.restart(ctx, o, user)

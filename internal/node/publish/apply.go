@@ -81,7 +81,7 @@ func (r *Records) changeChecks(states map[string]nameState, next *config.Config,
 	for name, now := range checked {
 		c := states[name]
 		if c.leaving && !next.HasAlias(name) {
-			now = checks{cmp.Or(now.healthCheck, c.healthCheck), c.activityCheck, c.duty}
+			now = checks{cmp.Or(now.healthCheck, c.healthCheck), c.activityCheck, c.duty, c.definition}
 		}
 		if now.healthCheck != nil && c.healthCheck == nil {
 			c.health = cmp.Or(kept.HealthOf(name), now.healthCheck.Rule.Init)
@@ -141,6 +141,7 @@ type nameState struct {
 	health   failover.Health
 	reads    catalog.Priority    // of an alias for the replicas of a database; 0: it is another one
 	partial  bool                // the data of this node lack rows
+	strict   bool                // it is in force for those data
 	reached  bool                // its client check succeeds while its health check fails
 	failed   config.FailedChecks // of its rank checks
 	standing failover.Standing
@@ -156,6 +157,7 @@ type checks struct {
 	healthCheck   *config.HealthCheck // decides the activity
 	activityCheck *config.ActivityCheck
 	duty          *config.Duty // of an alias with one active node
+	definition    string       // of that alias
 }
 
 // Checks reports which checks a name has. Those of a removed alias continue until it has left.
@@ -177,6 +179,14 @@ func checksOf(cfg *config.Config) map[string]checks {
 	}
 	for _, d := range cfg.Duties {
 		all[d.Name] = checks{healthCheck: all[d.Name].healthCheck, duty: &d}
+	}
+	for _, a := range cfg.Aliases {
+		if c := all[a.Name]; c.duty != nil {
+			if brief := cfg.Definition(a).Brief(); len(brief) <= catalog.MaxDefinition { // otherwise only reports compare it
+				c.definition = brief
+			}
+			all[a.Name] = c
+		}
 	}
 	return all
 }

@@ -27,7 +27,7 @@ func TestAsynchronous(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, partial := range []bool{false, true, false} {
-			r.SetPartial("db", partial)
+			r.SetPartial("db", partial, db.Strict)
 			got := cat.View().Name("db").Of(self)[0].Candidate()
 			if got.Asynchronous != (partial && !db.Strict || !db.Confirms) || got.LastResort != (partial && db.Strict) {
 				t.Errorf("confirms: %v, strict: %v, lacks rows: %v, and it publishes %+v", db.Confirms, db.Strict, partial, got)

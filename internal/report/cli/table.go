@@ -139,6 +139,11 @@ var table = []group{
 			detail:  "It deletes no data.",
 			example: "clear-loss db",
 		}, {
+			word: "lower-promise", args: "NAME", takes: "json", run: orderDatabase,
+			summary: "let the weaker synchronous and strict of this primary count",
+			detail:  "Until then, a primary keeps the values of its predecessor. Afterwards a takeover can lose more.",
+			example: "lower-promise db",
+		}, {
 			word: "promote", args: "NAME [LOST]", takes: "json", run: promote,
 			summary: "promote this host, even with takes-over: false",
 			detail:  "LOST are the addresses of the hosts that are lost for good, with commas.",

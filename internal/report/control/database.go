@@ -19,6 +19,8 @@ const (
 	AcceptLoss DatabaseOrder = "accept-loss"
 	// ClearLoss ends the warning of this host about transactions that were lost or discarded.
 	ClearLoss DatabaseOrder = "clear-loss"
+	// LowerPromise lets the weaker synchronous and strict of this primary count, in place of those of its predecessor.
+	LowerPromise DatabaseOrder = "lower-promise"
 	// Promote makes this host the primary, also if it never takes over by itself. It has a method of its own.
 	Promote DatabaseOrder = "promote"
 )
@@ -26,7 +28,7 @@ const (
 func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, error) {
 	order := DatabaseOrder(r.PathValue("order"))
 	switch order {
-	case Adopt, Rebuild, AcceptLoss, ClearLoss:
+	case Adopt, Rebuild, AcceptLoss, ClearLoss, LowerPromise:
 		steps, err := h.node.OrderDatabase(r.Context(), r.PathValue("alias"), order)
 		return stepsOf(steps), err
 	case Promote:
@@ -37,7 +39,7 @@ func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, er
 		steps, err := h.node.Promote(r.Context(), r.PathValue("alias"), body.Lost)
 		return stepsOf(steps), err
 	}
-	return nil, Errorf(NotFound, "no order %s: expected adopt, rebuild, accept-loss, clear-loss or promote", order)
+	return nil, Errorf(NotFound, "no order %s: expected adopt, rebuild, accept-loss, clear-loss, lower-promise or promote", order)
 }
 
 // OrderDatabase sends an order about the data of an alias on this host, and returns what follows from it.

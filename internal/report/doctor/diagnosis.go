@@ -45,9 +45,7 @@ func NewDiagnosis(findings []Finding, nodes []Node) Diagnosis {
 		n := &d.Nodes[i]
 		n.Links, n.Heard = append([]Link{}, n.Links...), append([]netip.Addr{}, n.Heard...)
 		n.Problems, n.Standings, n.Hearing, n.Listeners = nil, nil, nil, nil
-		if n.Settings == nil {
-			n.Settings = map[string]string{}
-		}
+		n.Definitions = nil
 	}
 	return d
 }

@@ -7,6 +7,7 @@ import (
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
+	"murakumo/internal/core/definition"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/sighting"
 	"murakumo/internal/database/dbreport"
@@ -47,8 +48,8 @@ type Facts struct {
 	Databases dbreport.Examinations       `json:"databases,omitempty"`
 	// Chosen repeats that field of each standing, for the API.
 	Chosen map[string]bool `json:"chosen,omitempty"`
-	// Settings are those that should be the same on all hosts; see [Setting].
-	Settings map[string]string `json:"settings"`
+	// Definitions has what should be the same on all hosts: by alias, and under "" for the cluster. It can lack aliases.
+	Definitions map[string]definition.Definition `json:"definitions,omitempty"`
 	// Hearing reports of other hosts whether their heartbeats arrive. It lacks living hosts from which
 	// this one expects none.
 	Hearing map[netip.Addr]bool `json:"hearing,omitzero"`
@@ -62,9 +63,6 @@ type Facts struct {
 	ResolverOf []string `json:"resolver_of,omitempty"`
 	// Passing are aliases whose latest health check has passed there. It can lack some.
 	Passing []string `json:"passing,omitempty"`
-	// Checked and Unchecked are the aliases of its file that each healthy host serves, with and without a health check. Both can lack some.
-	Checked   []string `json:"checked,omitempty"`
-	Unchecked []string `json:"unchecked,omitempty"`
 	// Statics are the static names that it checks.
 	Statics []string `json:"statics,omitempty"`
 	// Lasting has its own services, listeners and resolver that are not up, each since when.

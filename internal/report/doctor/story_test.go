@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/definition"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/testkit/golden"
@@ -35,6 +37,7 @@ import (
 //	voteless HOST …               its daemon runs, and does not vote
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name, since a time of day, if the condition of a variant
+//	file HOST YAML                the keys of its file, on one line
 //	facts HOST JSON               more facts, or what it has measured
 func TestStories(t *testing.T) {
 	time.Local = time.UTC
@@ -137,6 +140,8 @@ func (s *story) read(line string) {
 		s.host("db-2").Own, s.host(words[1]).Own = false, true
 	case "raise":
 		s.raise(s.host(words[1]), problem.Code(words[2]), line)
+	case "file":
+		s.define(s.host(words[1]), strings.Join(words[2:], " "))
 	case "facts":
 		r := Report{Facts: s.host(words[1]).Facts}
 		if err := json.Unmarshal([]byte(strings.Join(words[2:], " ")), &r); err != nil {
@@ -146,6 +151,18 @@ func (s *story) read(line string) {
 		s.host(words[1]).Facts = r.Facts
 	default:
 		s.t.Fatalf("what is %q?", line)
+	}
+}
+
+func (s *story) define(h *Host, keys string) {
+	text := fmt.Sprintf("{auth-key: a key for the stories, host: '%v, %s', arbiter: {voters: [10.0.0.1, 10.0.0.2, 10.0.0.4]}, %s}", h.Address, h.Name, keys)
+	cfg, err := config.Parse(h.Name, []byte(text), config.Options{})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	h.Facts.Definitions = map[string]definition.Definition{"": cfg.ClusterDefinition()}
+	for _, a := range cfg.Aliases {
+		h.Facts.Definitions[a.Name] = cfg.Definition(a)
 	}
 }
 

@@ -60,6 +60,20 @@ var corrected = map[string]bool{
 	// The states of hosts are no events any more: periods has them.
 	"api GET /v1/incidents.incidents[].events[].entry.kind (text)":        true,
 	"api GET /v1/incidents.incidents[].events[].entry.unnoticed (number)": true,
+	// Hosts compare hashes, and the findings have the values that differ. The manual never had this field.
+	"api GET /v1/doctor.nodes[].settings.domain = corp.example":         true,
+	"api GET /v1/doctor.nodes[].settings.exclusive of db = false":       true,
+	"api GET /v1/doctor.nodes[].settings.exclusive of ledger = true":    true,
+	"api GET /v1/doctor.nodes[].settings.form of db = alias":            true,
+	"api GET /v1/doctor.nodes[].settings.form of ledger = alias":        true,
+	"api GET /v1/doctor.nodes[].settings.gossip-node-lifetime = 10s":    true,
+	"api GET /v1/doctor.nodes[].settings.gossip-receive-timeout = 3s":   true,
+	"api GET /v1/doctor.nodes[].settings.gossip-send-interval = 300ms":  true,
+	"api GET /v1/doctor.nodes[].settings.takeover-after of db = 3s":     true,
+	"api GET /v1/doctor.nodes[].settings.takeover-after of ledger = 3s": true,
+	"api GET /v1/doctor.nodes[].settings.vip of db = ":                  true,
+	"api GET /v1/doctor.nodes[].settings.vip of ledger = ":              true,
+	"api GET /v1/doctor.nodes[].settings.voters (text)":                 true,
 }
 
 // lines are what somebody may rely on. A fact is `path = value`, or `path (type)` if the value differs each time. The length of a

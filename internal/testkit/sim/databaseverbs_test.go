@@ -33,6 +33,15 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 			editDatabase(h, func(db *config.Database) { db.Strict = true })
 		}
 	}},
+	{"the file of HOST has TEXT", func(s *databaseStory, a arguments) { // also for its next start
+		text := "auth-key: unused\nhost: 10.0.0.1, one\narbiter: {voters: [10.0.0.1, 10.0.0.2, 10.0.0.3]}\nalias: [{name: db, postgres: {data: /d, " + a.text + "}}]"
+		file, err := config.Parse("story", []byte(text), config.Options{})
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		written := file.Duties[0].Database
+		editDatabase(a.hosts[0], func(db *config.Database) { db.Synchronous, db.Strict = written.Synchronous, written.Strict })
+	}},
 	{"clients read at the replicas", func(s *databaseStory, _ arguments) {
 		for _, h := range s.Hosts {
 			editDatabase(h, func(db *config.Database) { db.Read, db.MaxLag = "db-read", 3*time.Second })
@@ -142,6 +151,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: adopt", databaseOrder(control.Adopt)},
 	{"on HOST: accept-loss", databaseOrder(control.AcceptLoss)},
 	{"on HOST: clear-loss", databaseOrder(control.ClearLoss)},
+	{"on HOST: lower-promise", databaseOrder(control.LowerPromise)},
 	{"on HOST: rebuild", databaseOrder(control.Rebuild)},
 	{"on HOST: recover the arbiter without HOST and HOST", func(s *databaseStory, a arguments) {
 		if err := a.hosts[0].Core().RecoverArbiter(s.t.Context(), addresses(a.hosts[1:])); err != nil {

@@ -1,0 +1,140 @@
+package rules
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// This file has rule 31, keep the promise. The topology stores what commits wait for, so the file of a
+// successor cannot weaken that. It becomes weaker only by the act of a person:
+//
+//   - the file of the primary changes,
+//   - the files of all data hosts ask for less, also the one that the promise came from, or
+//   - an operator orders it.
+
+// Promise is what commits wait for: the keys synchronous and strict.
+type Promise struct {
+	Synchronous int
+	Strict      bool
+}
+
+func (cfg Config) promise() Promise { return Promise{cfg.Synchronous, cfg.Strict} }
+
+// atLeast returns the stronger value of each key.
+func (p Promise) atLeast(other Promise) Promise {
+	return Promise{max(p.Synchronous, other.Synchronous), p.Strict || other.Strict}
+}
+
+// beside returns the keys in which a promise differs from another one, as a file has them.
+func (p Promise) beside(other Promise) string {
+	var keys []string
+	if p.Synchronous != other.Synchronous {
+		keys = append(keys, fmt.Sprint("synchronous: ", p.Synchronous))
+	}
+	if p.Strict != other.Strict {
+		keys = append(keys, fmt.Sprint("strict: ", p.Strict))
+	}
+	return strings.Join(keys, " and ")
+}
+
+// StoredPromise is the promise in force, as a topology has it.
+type StoredPromise struct {
+	Promise
+	// File is what the file of the primary asks for.
+	File Promise
+	// From is the host whose file has asked for the promise: unspecified if that is no single known host, and
+	// invalid if an earlier release has stored the topology.
+	From netip.Addr
+}
+
+// MarshalText returns the short form for which a lease has room, such as "1 t 0 f 10.0.0.1".
+func (p StoredPromise) MarshalText() ([]byte, error) {
+	letter := map[bool]string{true: "t", false: "f"}
+	return fmt.Appendf(nil, "%d %s %d %s %v", p.Synchronous, letter[p.Strict], p.File.Synchronous, letter[p.File.Strict], p.From), nil
+}
+
+// UnmarshalText reads that form. A later release may add words at its end.
+func (p *StoredPromise) UnmarshalText(text []byte) error {
+	var from string
+	if _, err := fmt.Sscan(string(text), &p.Synchronous, &p.Strict, &p.File.Synchronous, &p.File.Strict, &from); err != nil {
+		return fmt.Errorf("the promise %q: %w", text, err)
+	}
+	p.From, _ = netip.ParseAddr(from) // it can be invalid
+	return nil
+}
+
+// promise returns the promise of a topology. Of an earlier release, the sync groups show a part.
+func (t Topology) promise() StoredPromise {
+	if t.Promise.From.IsValid() || len(t.SyncGroups) == 0 {
+		return t.Promise
+	}
+	shown := Promise{Synchronous: max(1, t.newest().Acks)}
+	return StoredPromise{Promise: shown, File: shown, From: t.Primary}
+}
+
+// InForce returns the configuration of this host with the promise that it has to keep.
+func (s State) InForce(file Config) Config {
+	stored := s.Data.Watermark.Promise
+	if s.HoldsLease() {
+		stored = s.Lease.Topology.Promise
+	}
+	p := stored.atLeast(file.promise())
+	file.Synchronous, file.Strict = p.Synchronous, p.Strict
+	return file
+}
+
+// KeptPromise returns the keys that a primary keeps against its file, and what the file has. Both are "" if it keeps none.
+func (s State) KeptPromise(file Config) (kept, inFile string) {
+	if s.Phase != Primary {
+		return "", ""
+	}
+	inForce := s.InForce(file).promise()
+	return inForce.beside(file.promise()), file.promise().beside(inForce)
+}
+
+// inheritPromise decides the promise of a takeover, before the watermark records its topology. If that
+// may be outdated or lost, the watermark counts, too.
+func (s *step) inheritPromise(ev Take) {
+	isDoubtful := ev.Doubtful || ev.Topology.SystemID == ""
+	t, seen := &s.Lease.Topology, s.Data.Watermark.Promise
+	stored, wasPrimary := t.promise(), t.Primary == s.cfg.Self
+	if isDoubtful && stored.atLeast(seen.Promise) != stored.Promise {
+		stored, wasPrimary = StoredPromise{Promise: stored.atLeast(seen.Promise), From: seen.From}, false
+	}
+	t.Promise = s.promiseAfter(stored, wasPrimary)
+	s.cfg = s.InForce(s.file)
+}
+
+// duePromise returns the promise that a primary should store.
+func (s *step) duePromise() StoredPromise { return s.promiseAfter(s.Lease.Topology.Promise, true) }
+
+// promiseAfter returns the promise of this host as the primary. wasPrimary reports that it has stored the earlier one.
+func (s *step) promiseAfter(stored StoredPromise, wasPrimary bool) StoredPromise {
+	own, kept := s.file.promise(), stored.Promise
+	if wasPrimary && own.Synchronous != stored.File.Synchronous {
+		kept.Synchronous = own.Synchronous
+	}
+	if wasPrimary && own.Strict != stored.File.Strict {
+		kept.Strict = own.Strict
+	}
+	if s.AsPrimary.LowersPromise || s.allFilesAgree(stored.From) {
+		kept = own
+	}
+	next := StoredPromise{Promise: kept.atLeast(own), File: own, From: stored.From}
+	switch {
+	case next.Promise == own:
+		next.From = s.cfg.Self
+	case next.Promise != kept || !next.From.IsValid():
+		next.From = netip.IPv6Unspecified()
+	}
+	return next
+}
+
+// allFilesAgree reports whether all data hosts ask for the same promise, and a certain one is among them.
+// The removal of that host is no decision about the data.
+func (s *step) allFilesAgree(from netip.Addr) bool {
+	agrees := func(host netip.Addr) bool { return host == s.cfg.Self || slices.Contains(s.env.SamePromise, host) }
+	return agrees(from) && !slices.ContainsFunc(s.otherHosts(), func(p Peer) bool { return !agrees(p.Host) })
+}

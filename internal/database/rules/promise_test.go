@@ -1,0 +1,57 @@
+package rules
+
+import (
+	"encoding/json"
+	"net/netip"
+	"testing"
+)
+
+// The promise of a takeover by host 0 of three.
+func TestPromiseOfTakeover(t *testing.T) {
+	none, one, strict := Promise{}, Promise{Synchronous: 1}, Promise{Synchronous: 1, Strict: true}
+	stored := func(primary int, p StoredPromise) Topology {
+		topology := topologyOf(primary, 3, 1, three)
+		topology.Promise = p
+		return topology
+	}
+	made := func(host int, p Promise) StoredPromise { return StoredPromise{Promise: p, File: p, From: addrOf(host)} }
+	keptFrom := func(host int) StoredPromise { return StoredPromise{Promise: strict, File: none, From: addrOf(host)} }
+	both := []netip.Addr{addrOf(1), addrOf(2)}
+	for name, x := range map[string]struct {
+		topology   Topology
+		seen       StoredPromise
+		same       []netip.Addr
+		file, want Promise
+	}{
+		"a weaker successor":                 {topology: stored(1, made(1, strict)), file: none, want: strict},
+		"a stronger successor":               {topology: stored(1, made(1, one)), file: strict, want: strict},
+		"each key by itself":                 {topology: stored(1, made(1, strict)), file: Promise{Synchronous: 2}, want: Promise{2, true}},
+		"its restart":                        {topology: stored(0, keptFrom(1)), file: none, want: strict},
+		"the primary's file is lowered":      {topology: stored(0, made(0, strict)), file: none, want: none},
+		"another key of that file changes":   {topology: stored(0, keptFrom(1)), file: one, want: strict},
+		"all files are lowered":              {topology: stored(0, keptFrom(1)), same: both, file: none, want: none},
+		"one file is not":                    {topology: stored(0, keptFrom(1)), same: both[:1], file: none, want: strict},
+		"the host that promised was removed": {topology: stored(0, keptFrom(3)), same: both, file: none, want: strict},
+		"after an earlier release":           {topology: stored(1, StoredPromise{}), file: none, want: one},
+		"its own upgrade":                    {topology: stored(0, StoredPromise{}), file: none, want: none},
+		"the arbiter has lost the topology":  {seen: made(1, strict), file: none, want: strict},
+	} {
+		n := newNode(t)
+		n.Data.Watermark.Promise, n.at.SamePromise = x.seen, x.same
+		file := Config{Self: addrOf(0), Synchronous: x.file.Synchronous, Strict: x.file.Strict}
+		next, _ := Step(file, n.State, n.now, n.at, Take{Token: 2, Topology: x.topology})
+		if got := next.InForce(file).promise(); got != x.want || !next.HoldsLease() {
+			t.Errorf("%s: %+v is in force, want %+v", name, got, x.want)
+		}
+	}
+}
+
+func TestPromiseIsStored(t *testing.T) {
+	for _, want := range []StoredPromise{{}, {From: addrOf(0)}, {Promise: Promise{2, true}, File: Promise{1, false}, From: netip.IPv6Loopback()}} {
+		text, _ := json.Marshal(Topology{Promise: want})
+		var got Topology
+		if err := json.Unmarshal(text, &got); err != nil || got.Promise != want {
+			t.Errorf("%s became %+v: %v", text, got.Promise, err)
+		}
+	}
+}
