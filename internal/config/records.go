@@ -209,7 +209,7 @@ var recordKeys = []key[aliasEntry]{
 		"Port of the service. It is published as SRV records `_NAME._tcp` and `_NAME._udp`."},
 	{"txt", of(func(a *aliasEntry) *catalog.Text { return &a.Text }, txtRecord), "", AtReload, Usual,
 		"TXT record of the alias."},
-	{"cname", of(func(a *aliasEntry) *string { return &a.Target }, textBy("a name", (*loader).aliasTarget)), "", AtReload, Equal,
+	{"cname", of(func(a *aliasEntry) *string { return &a.Target }, textBy("a name", (*loader).aliasTarget)), "", AtReload, Own,
 		"The alias stands for this name. It has no address, `port` or `txt` of its own."},
 }
 
