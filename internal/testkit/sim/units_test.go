@@ -385,10 +385,12 @@ func TestFencePartition(t *testing.T) {
 // TestFenceStopHangs: the host is reset before the next one starts, also if that one has no fence.
 func TestFenceStopHangs(t *testing.T) {
 	withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		c.Hosts[1].Pause()
-		c.Hosts[1].Edit(func(cfg *config.Config) { cfg.Duties[0].Fence = false })
-		c.Hosts[1].Start()
-		time.Sleep(5 * time.Second)
+		for _, h := range c.Hosts[1:] { // a standby with the fence would go first
+			h.Pause()
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].Fence = false })
+			h.Start()
+			time.Sleep(5 * time.Second)
+		}
 		wantInWhy(t, c.Hosts[0], "fence of mysql-server differs", "would take over after 25 s")
 		c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = time.Hour })
 		start := time.Now()

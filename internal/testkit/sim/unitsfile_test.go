@@ -119,7 +119,7 @@ func TestUnitsDiffer(t *testing.T) {
 			rereads["reload"](t, c.Hosts[i+1])
 		}
 		time.Sleep(30 * time.Second)
-		wantInWhy(t, c.Hosts[0], "the number of units of "+sim.Service+" differs: 1 on server-02; 3 on server-01; none on server-03")
+		wantInWhy(t, c.Hosts[0], "units of "+sim.Service+" differs: 1 unit on server-02; 3 units on server-01; none on server-03")
 		return c.Hosts[0]
 	})
 }
