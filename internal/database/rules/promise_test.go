@@ -55,3 +55,13 @@ func TestPromiseIsStored(t *testing.T) {
 		}
 	}
 }
+
+// A replica with a weaker file reports its progress and keeps its data as the promise of its primary needs.
+func TestReplicaKeepsThePromise(t *testing.T) {
+	n, topology := newNode(t), topologyOf(1, 3, 7, three)
+	topology.Promise = StoredPromise{Promise: Promise{2, true}, From: addrOf(1)}
+	n.step(n.done(TaskDone{Token: 7, Topology: topology}))
+	if got := n.InForce(Config{}).promise(); got != topology.Promise.Promise {
+		t.Errorf("%+v is in force", got)
+	}
+}
