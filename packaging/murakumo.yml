@@ -43,8 +43,10 @@ alias:
 #    unhealthy: 2
     # time from the first failure to the next check
 #    confirm-after: 1
-    # standbys test the virtual IP as clients do; that reports outages, and moves nothing
+    # standbys test the virtual IP as clients do; if they fail, the service is down
 #    client-check: mysql_check 'monitor'
+    # it then moves to each ready standby once; exclusive services only with true
+#    move-when-unreached: true
     # programs that run when this host becomes active or inactive, with the arguments
     # `address name active` and `address name inactive`; verify runs regularly on the
     # active host, and if it fails, on-activate runs again

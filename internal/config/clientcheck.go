@@ -23,6 +23,9 @@ func (l *loader) checkClientCheck(v tree.Value, d *Duty) {
 	l.blockedByMySQL(v, d.ClientCheck, isLoopback) // it stands for the VIP; other hosts have had their warning
 }
 
+// movesByDefault returns MoveWhenUnreached for a file without that key. To move an exclusive service costs more, so it has to be asked for.
+func (d Duty) movesByDefault() bool { return d.ClientCheck != nil && !d.Exclusive && !d.Follows }
+
 // SuitsClients reports whether the check of an alias is harmless and right as its client-check, too.
 func SuitsClients(check string) bool {
 	script, err := expr.Parse(check)

@@ -27,6 +27,8 @@ type Duty struct {
 	Cloud Cloud
 	// ClientCheck is what other hosts run against the first VIP; nil: nothing.
 	ClientCheck *expr.Script
+	// MoveWhenUnreached reports that the service moves if that check shows it down.
+	MoveWhenUnreached bool
 	// Routes and Rules are on the active node, as long as it has the VIPs.
 	Routes []iproute.Route
 	Rules  []iproute.Rule
@@ -133,7 +135,9 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 	{"release-unhealthy", of(func(a *aliasEntry) *bool { return &a.duty.ReleaseUnhealthy }, boolean).unless(func(a *aliasEntry) bool { return !a.duty.ReleaseUnhealthy }).with(aDuty), "false", AtReload, Equal,
 		"The active node gives up the duty whenever its check fails or its link is down, also if no node can take over, or if moving has not helped. A freeze overrides it."},
 	{"client-check", of(func(a *aliasEntry) **expr.Script { return &a.duty.ClientCheck }, realCheck(scriptText)).with(need{"vip", "needs vip, the address at which other hosts test the service"}), "", AtReload, Equal,
-		"A check that up to three standbys run against the VIP every second, such as `http_get /`. It reports outages, and never causes a failover ([more](checks.md#client-checks))."},
+		"A check that up to three standbys run against the VIP every second, such as `http_get /`. It reports outages ([more](checks.md#client-checks))."},
+	{"move-when-unreached", of(func(a *aliasEntry) *bool { return &a.duty.MoveWhenUnreached }, boolean).unless(func(a *aliasEntry) bool { return a.duty.MoveWhenUnreached == a.duty.movesByDefault() }).with(need{"client-check", "needs client-check, which finds that clients do not reach the service"}), "", AtReload, Equal,
+		"The service moves to each ready standby once when `client-check` shows it down. The default is `true`, but `false` for databases and with `exclusive` ([more](failover.md#clients-do-not-reach-the-active-host))."},
 	{"units", of(func(a *aliasEntry) *[]string { return &a.duty.Units }, unitList), "", AtReload, Equal,
 		"Units of systemd that run only on the active node. They start in this order, stop in reverse, and are watched ([more](units.md))."},
 	{"devices", of(func(a *aliasEntry) *[]string { return &a.duty.Devices }, deviceList).with(need{"units", "needs units, which use the devices"}), "", AtReload, Own,
@@ -252,6 +256,9 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	l.readFollow(given, e)
 	e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
 	readUnitRule(has, e)
+	if !has("move-when-unreached") {
+		e.duty.MoveWhenUnreached = e.duty.movesByDefault()
+	}
 	l.readScripts(given, e)
 	if has("check") || has("follow") {
 		e.check.Name, e.check.inAlias = e.Name, true
@@ -287,6 +294,9 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	l.checkUnits(given, &e.duty)
 	l.checkRanks(given, &e.duty)
 	l.checkClientCheck(given["client-check"], &e.duty)
+	if v := given["move-when-unreached"]; e.duty.Follows && e.duty.MoveWhenUnreached {
+		l.Problem(v.KeyAt, v.Key, "with follow, only the other tool chooses the host: remove the key")
+	}
 }
 
 var (

@@ -13,9 +13,9 @@ import (
 )
 
 // addClientChecks builds the parts that test services for other hosts, and that have those of this host tested.
-func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
+func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe, inspector clientcheck.Inspector) {
 	if probe == nil {
-		probe = clientcheck.RealProbe(c.config)
+		probe, inspector = clientcheck.RealProbe(c.config), clientcheck.RealInspector(c.config)
 	}
 	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.isSilentActive, c.state, c.journal, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
@@ -24,6 +24,8 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe) {
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached,
 		ListenerDown: func(name string) (time.Time, bool) { return c.ListenerDown(name) },
 		HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound, FoundElsewhere: c.tester.Found,
+		Inspector: inspector, Move: c.Commands.MoveUnreached,
+		StartsUnits: c.duties.StartsUnits, NoteReached: c.duties.NoteReached, NoteRoundOver: c.duties.NoteRoundOver,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
 	c.Commands.ProvenChecks = c.observer.Proven

@@ -17,43 +17,69 @@ import (
 )
 
 // TestClientCheck: the check of the active host passes, and its clients get nothing. The standbys notice that, and
-// the service stays where it is.
+// the service moves. While only they are shut out, it stays.
 func TestClientCheck(t *testing.T) {
 	parallel(t)
 	l, all := clientCheckLab(t)
 	active, two, three := all[0], all[1], all[2]
-	client := l.plug(t, "client", "10.0.0.50")
-	firewall := func(rules string) { run(t, "ip", "netns", "exec", active.ns, "nft", rules) }
+	client := newClient(t, l.plug(t, "client", "10.0.0.50"))
+	drop := func(sources string) {
+		run(t, "ip", "netns", "exec", active.ns, "nft", "table ip wall { chain input { type filter hook input priority 0; "+
+			"iifname eth0 ip saddr "+sources+" tcp dport "+vipPort+" drop; }; }")
+	}
+	drop("{ " + two.addr + ", " + three.addr + " }")
+	two.says(t, "server-02 … server-03 cannot reach web", "why", "web")
+	client.wantAnswer(t, "the standbys are shut out", active, time.Second)
+	run(t, "ip", "netns", "exec", active.ns, "nft", "flush ruleset")
+	three.endedPeriods(t, time.Time{})
 
-	// A standby with the address would test its own service. Without its vote, one tester is left,
-	// which begins no outage.
-	run(t, "ip", "netns", "exec", three.ns, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore")
-	run(t, "ip", "-n", three.ns, "route", "add", "local", vip, "dev", "lo")
-	firewall("table ip wall { chain input { type filter hook input priority 0; iifname eth0 tcp dport " + vipPort + " drop; }; }")
+	drop("10.0.0.0/24")
 	blocked := time.Now()
-	if host := ask(t.Context(), client, net.JoinHostPort(vip, vipPort)); host != "" {
-		t.Fatalf("%s serves a client through the firewall", host)
+	client.wantAnswer(t, "all clients are shut out", two, 5*time.Second)
+	two.says(t, "web has left server-01, because clients did not reach it there: … timed out", "why", "web")
+	isOutage := func(p availability.Period) bool { return p.State == availability.Down }
+	if periods := three.endedPeriods(t, blocked); !slices.ContainsFunc(periods, isOutage) {
+		t.Errorf("the history has no outage: %+v", periods)
 	}
-	two.says(t, "server-02 cannot reach web", "why", "web")
-	run(t, "ip", "-n", three.ns, "route", "del", "local", vip, "dev", "lo")
-	two.says(t, "the client-check of web fails at server-01: … timed out", "why", "web")
+}
 
-	firewall("flush ruleset")
-	opened := time.Now()
-	periods := three.endedPeriods(t, blocked)
-	first, last := periods[0], periods[len(periods)-1]
-	t.Logf("the history begins %v after the firewall, and ends %v after it: %+v", first.From.Sub(blocked), last.To.Sub(opened), periods)
-	for _, want := range []availability.State{availability.Down, availability.Degraded} {
-		if !slices.ContainsFunc(periods, func(p availability.Period) bool { return p.State == want }) {
-			t.Errorf("the history has no time in which web was %v", want)
-		}
+// TestClientCheckOfTwoAddresses: each virtual IP is tested. While one works, the service stays.
+func TestClientCheckOfTwoAddresses(t *testing.T) {
+	parallel(t)
+	const second = "10.0.0.101"
+	l, all := clientCheckLab(t)
+	for _, h := range all {
+		path := filepath.Join(h.dir, "murakumo.yml")
+		file, err := os.ReadFile(path)
+		must(t, err)
+		write(t, path, strings.Replace(string(file), vip+"/24", "["+vip+"/24, "+second+"/24]", 1), 0o600)
+		must(t, h.daemon.cmd.Process.Signal(syscall.SIGHUP))
 	}
-	if first.From.Before(blocked.Add(-2*time.Second)) || last.To.Before(opened.Add(-2*time.Second)) {
-		t.Error("the history has another time")
+	nft := func(rules string) string { return run(t, "ip", "netns", "exec", all[0].ns, "nft", rules) }
+	const chain = "table ip wall { chain input { type filter hook input priority 0; iifname eth0 %s; }; }"
+	nft(fmt.Sprintf(chain, "ip daddr "+second+" tcp flags syn counter"))
+	wait(t, "the second address was tested", settle, func() string {
+		var packets int
+		_, counter, _ := strings.Cut(nft("list ruleset"), "packets")
+		_, _ = fmt.Sscan(counter, &packets)
+		return either(packets < 6, counter)
+	})
+	nft(fmt.Sprintf(chain, "ip daddr "+second+" tcp dport "+vipPort+" reject"))
+	all[1].says(t, "cannot reach web: at "+second, "why", "web")
+	if host := ask(t.Context(), l.bridge, net.JoinHostPort(vip, vipPort)); host != all[0].name {
+		t.Errorf("the first address leads to %q", host)
 	}
-	if !active.has(t, vip) {
-		t.Error("server-01 has released the service")
+}
+
+// TestClosedAtVirtualIP: without a client check, the active host finds that its server listens only where its check connects.
+func TestClosedAtVirtualIP(t *testing.T) {
+	parallel(t)
+	_, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort, "")
+	for _, h := range all {
+		h.startWebAt(t, "127.0.0.1")
+		h.startDaemon(t)
 	}
+	all[1].says(t, "WARNING … nothing listens at port "+vipPort+" of "+vip, "status")
 }
 
 // TestClientCheckOfSilentHost: during a freeze, only the tests of the standbys tell blocked gossip from a cut.

@@ -59,10 +59,11 @@ type mixedCluster struct {
 // mixedHost is one of its hosts. Only one fault at a time changes it.
 type mixedHost struct {
 	*host
-	number   int
-	backend  net.Listener
-	edition  int    // of its file; each has another name and listener
-	unlisted string // an alias that its file lacks
+	number    int
+	backend   net.Listener
+	edition   int            // of its file; each has another name and listener
+	unlisted  string         // an alias that its file lacks
+	unreached map[string]int // see takeUnreachedMoves
 }
 
 // newMixedCluster starts four hosts, of which three vote, and two clients.

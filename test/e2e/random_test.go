@@ -45,6 +45,7 @@ const (
 // These depend on time, so they count only in make soak, and only in rounds in which the machine did not stand still:
 //   - Clients are served again within healWithin, and stay so until the next fault.
 //   - No address leaves a host without a fault that explains it.
+//   - A client check moves a service away from each host at most once, and only if a client has missed it.
 //   - While the network is whole, no host adds an address that another one has.
 //   - Of two hosts that have an address, one keeps it.
 //   - mrkmctl status and why --since say what the clients got: see package judge. This one counts as a rate: see package rate.
@@ -143,6 +144,7 @@ func (c *mixedCluster) playRound(t *testing.T, mishaps []*mishap, rest time.Dura
 		r.unhealed = c.awaitSpread(t)
 	}
 	r.changes, r.outages, r.stall = c.kernels.takeChanges(), c.outagesSince(r.began), c.stalls.take()
+	r.unreached = c.takeUnreachedMoves(t)
 	r.reports = c.judgeReports(askReports(t, mishaps[0].other.host, c.status, r.began), mishaps, r.changes)
 	return r
 }

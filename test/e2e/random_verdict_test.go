@@ -28,6 +28,7 @@ type randomRound struct {
 	unhealed                   string // what stayed wrong
 	changes                    []addressChange
 	outages                    []clientOutage
+	unreached                  []unreachedMove
 	reports                    judge.Ruling
 	stall                      time.Duration // the longest standstill of this machine
 }
@@ -80,7 +81,7 @@ func (r *randomRound) brokenTimes() (broken []string) {
 			break // the story has the others
 		}
 	}
-	return broken
+	return append(broken, r.brokenByMoves()...)
 }
 
 // healLimit returns how long the round may take to heal. The manual states one exception: a client that missed a takeover without a
@@ -227,6 +228,9 @@ func TestRandomVerdictOfClients(t *testing.T) {
 		{randomRound{healed: second(20), outages: []clientOutage{{from: second(5)}}}, ""},
 		{randomRound{healed: second(20), outages: []clientOutage{{from: second(30), onlyLate: true}}}, ""},
 		{randomRound{healed: second(20), outages: []clientOutage{{from: second(30)}}}, "an outage without a fault"},
+		{randomRound{healed: second(20), outages: []clientOutage{{from: second(5)}}, unreached: []unreachedMove{{}}}, ""},
+		{randomRound{healed: second(20), outages: []clientOutage{{from: second(5)}}, unreached: []unreachedMove{{earlier: 1}}}, "a service wanders"},
+		{randomRound{healed: second(20), unreached: []unreachedMove{{}}}, "a move that no client needed"},
 		{randomRound{healed: second(26)}, "healed only 16.0 s after the last fault"},
 		{randomRound{unhealed: "desk does not get plain by address"}, "not healed"},
 	} {

@@ -17,6 +17,9 @@ func (h *host) murakumo(keys string) []string {
 	if h.trial.fault.program {
 		check = self() + " check"
 	}
+	if h.trial.fault.isTested {
+		keys += "\n    client-check: " + check
+	}
 	return h.Murakumo(*murakumo, fmt.Sprintf(`alias:
   - name: web
     vip: %s/24

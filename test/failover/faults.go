@@ -15,6 +15,7 @@ type fault struct {
 	lasts    time.Duration
 	isRandom bool // its trials differ by chance, so it needs many
 	program  bool // Murakumo runs the program that keepalived runs, in place of a built-in check
+	isTested bool // Murakumo has its check as the client-check, too
 }
 
 // usual is how long a fault lasts unless its title has a time.
@@ -80,6 +81,9 @@ var faults = []*fault{
 		}
 		change()
 		return change
+	}},
+	{number: 14, title: "the holder's firewall drops the port of the service", lasts: usual, isTested: true, cause: func(s *site) func() {
+		return filter(s.holder.Host, "inet", "input", `iifname "eth0" tcp dport `+port)
 	}},
 }
 

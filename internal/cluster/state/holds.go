@@ -23,6 +23,8 @@ type Hold struct {
 	Withdrawn []string `json:"withdrawn,omitempty"`
 	// Target is the host to which a move leads, if that is known.
 	Target netip.Addr `json:"target,omitzero"`
+	// Cause is why the daemon itself has ordered a move. Only the active host gets it.
+	Cause cause.Cause `json:"cause,omitzero"`
 	// ForTest reports that a test of the fence has ordered this drain, which ends with the test.
 	ForTest bool `json:"for_test,omitempty"`
 }

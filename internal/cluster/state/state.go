@@ -124,6 +124,8 @@ type stateData struct {
 	FailedChecks map[string]string `json:"failed_checks,omitempty"`
 	// Alarms are the outages whose end nobody has been told of.
 	Alarms []alarm.Alarm `json:"alarms,omitempty"`
+	// Unreached has by alias when it has last left this host, because clients did not reach it.
+	Unreached map[string]Unreached `json:"unreached,omitempty"`
 	// WatchdogTests are those of mrkmctl test-fence.
 	WatchdogTests WatchdogTests `json:"watchdog_tests,omitzero"`
 

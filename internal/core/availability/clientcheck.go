@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file judges the results of a client check: all testers fail, some, or the only one.
+// This file turns the results of a client check, and their [Verdict], into problems.
 
 // ConfirmingFailures is how many tests in a row have to fail on one host until any failure counts.
 // A single one can be a lost packet, or the last moment of a move.
@@ -39,7 +39,29 @@ type Test struct {
 	// Glitches is the count of its [Glitches], and GlitchError their error.
 	Glitches    int
 	GlitchError string
+	// Further is about the other virtual IPs of the service. All else is about the first one.
+	Further Further
 }
+
+// Further is what one host gets at the further virtual IPs.
+type Further struct {
+	// Passes reports that one of them works while the first one fails.
+	Passes bool
+	// Error is that of one which has worked, and has failed Since.
+	Error string
+	Since time.Time
+}
+
+// atFailingAddress returns the test at a further address, if only that one fails.
+func (t Test) atFailingAddress() Test {
+	if t.succeeds() && t.Further.Error != "" {
+		t.Failures, t.Error, t.Since = ConfirmingFailures, t.Further.Error, t.Further.Since
+	}
+	return t
+}
+
+func (t Test) reachesAny() bool { return t.succeeds() || t.Further.Passes }
+func (t Test) missesAny() bool  { return t.atFailingAddress().isConfirmed() }
 
 func (t Test) counts() bool      { return t.Refusal == "" && t.Proven }
 func (t Test) isUnproven() bool  { return t.Refusal == "" && !t.Proven }
@@ -78,28 +100,34 @@ type ClientCheck struct {
 	IsErratic bool
 	// Unbound is why nothing listens at the tested port of the active host, if that host can prove it.
 	Unbound problem.Faults
+	// Active is what that host has found itself.
+	Active Witness
 }
 
 // Problems returns what the tests show about the service, and about their own setup.
 func (c ClientCheck) Problems() (all []problem.Problem) {
 	counting := selectTests(c.Tests, Test.counts)
-	failing := selectTests(counting, Test.fails)
+	var failing []Test
+	for _, t := range counting {
+		if t = t.atFailingAddress(); t.fails() {
+			failing = append(failing, t)
+		}
+	}
 	unproven := selectTests(c.Tests, Test.isUnproven)
-	// The failure of a single host can be its own fault, so it begins no outage.
-	activeAgrees := c.ListenerDown || c.UnitDown || c.Unfinished
-	_, mayBeChance := c.MayFailByChance()
-	testersSuffice := len(counting) > 1 && !mayBeChance
-	allAgree := len(failing) == len(counting) && (testersSuffice || c.Before == Down || activeAgrees)
-	isConfirmed := slices.ContainsFunc(failing, Test.isConfirmed)
+	verdict := c.Verdict()
 	hasFailed := c.Before == Down || c.Before == Degraded
 	ofAll, ofSome := problem.Unreached, problem.PartlyUnreached
 	if c.RunsProgram {
 		ofAll, ofSome = problem.ProgramFails, problem.ProgramPartlyFails
 	}
 	switch {
-	case isConfirmed && allAgree: // the testers have no fault, so the problem names none
+	case verdict == NoneReached && len(counting) == 0:
+		p := c.failure(ofAll, datingTest(unproven), nil)
+		p.TryMove = false
+		return []problem.Problem{p.Because(slices.Concat(p.Faults, problem.NeverPassed.With(problem.None{})))}
+	case verdict == NoneReached: // the testers have no fault, so the problem names none
 		all = append(all, c.failure(ofAll, datingTest(failing), nil))
-	case isConfirmed:
+	case verdict == SomeFail && len(counting) > 0:
 		all = append(all, c.failure(ofSome, slices.MinFunc(failing, bySince), failing))
 	case c.ListenerDown && !c.HasSuccess():
 		all = append(all, c.listenerDown(failing))

@@ -61,6 +61,7 @@ var (
 	Unreachable = define("unreachable", "{detail}, {can}")
 	Superseded  = define("superseded", "{detail}") // and another host asks for the virtual IPs
 	Drained     = define("drained", "an operator sends it away, {can}")
+	Unreached   = define("unreached", "clients do not reach it here ({detail}), {can}")
 	Preempted   = define("preempted", "{node} has a better priority and has been healthy for {detail}")
 	LowerRank   = define("lower-rank", "{node} has had a higher rank for {detail}")
 	Unlinked    = define("unlinked", "{detail}") // with release-unhealthy, whether or not another node can take over
@@ -93,6 +94,7 @@ var (
 	MixedExclusive  = define("mixed-exclusive", "no host can take over while both run: exclusive differs between this host and {node}; write the same in both files")
 	Last            = define("last", "{detail}, but no other host can take over now: this one stays active")
 	Circling        = define("circling", "the service moved away from this host and came back soon: it does not move by itself until {detail} after its takeover")
+	RoundOver       = define("round-over", "clients do not reach the service here either, so moving it did not help: it stays")
 	Half            = define("half", "clients reach this host by one family of addresses only: {detail}")
 	Refused         = define("refused", "the arbiter does not let this host become active, so other hosts go first; mrkmctl arbiter shows why")
 	Hindered        = define("hindered", "no host is active, but this one cannot take over: {detail}")

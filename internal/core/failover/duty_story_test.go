@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
 	"murakumo/internal/testkit/golden"
 )
 
@@ -156,6 +157,13 @@ func (p *dutyPlayer) command(w []string) {
 		p.at.Unreachable, p.at.Failing = "", has("unhealthy")
 		p.at.Drained, p.at.Frozen, p.at.Stuck = has("drained"), has("frozen"), has("stuck")
 		p.at.Crowded, p.at.Unready, p.at.Unfit = has("crowded"), has("unready"), has("unfit")
+		p.at.SentAway, p.at.Demoted = cause.Cause{}, 0
+		if has("unreached") {
+			p.at.SentAway = cause.Unreached.With("timed out")
+		}
+		if has("demoted") {
+			p.at.Demoted = catalog.Unreached
+		}
 		p.at.Blind, p.at.LagRank = has("blind"), lateness(w)
 		p.at.Rank, _ = p.rank(w)
 		if has("deaf") != p.at.Deaf {

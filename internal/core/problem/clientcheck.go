@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// This file has what the key client-check finds. The active host has these problems. None has an
-// effect: the fault can be that of a tester, or of a network that all hosts share.
+// This file has what the key client-check finds. The active host has these problems.
 // No text names an address. A check can test any virtual IP of its service, and only its error says which one failed.
 
 // HasFailedLately ends the title of [FailedLately]. The history has other words for it.
@@ -19,7 +18,7 @@ var (
 		Code: "unreached", Kind: KindService, Severity: Critical, Clients: AllClients,
 		Title: "the client-check of {alias} fails at {host}", Reason: "{detail}",
 		Remedy: "Look whether the service hangs or does not listen at the tested address, at its log, at the firewall of {host}, at the route there, and for another machine with that address. " +
-			"mrkmctl doctor tests the network, also with large packets. If clients still get through, look for a rule against the standbys, as by fail2ban. A client-check causes no failover.",
+			"mrkmctl doctor tests the network, also with large packets. If clients still get through, look for a rule against the standbys, as by fail2ban.",
 		TryMove: true,
 	})
 	PartlyUnreached = Define[Tests](Row{
@@ -30,7 +29,7 @@ var (
 		TryMove: true,
 	})
 	ProgramFails = Unreached.If("the client-check is a program", Row{
-		Remedy:  readProgram + "at the firewall of {host}, and for another machine with that address. A client-check causes no failover.",
+		Remedy:  readProgram + "at the firewall of {host}, and for another machine with that address.",
 		TryMove: true,
 	})
 	ProgramPartlyFails = PartlyUnreached.If("the client-check is a program", Row{
@@ -66,7 +65,22 @@ var (
 		Remedy: "Try the service from a client. Look at the network and the load of {host}, and bring back a standby that can run the check. " +
 			"To clear this warning without a standby, restart the daemon on {host}.",
 	})
-	// FailedWhileActive is the only one of these problems that a standby has. It raises no alert: the fault may be repaired.
+	// LeftUnreached is the problem of a host that goes last; see catalog.Unreached.
+	LeftUnreached = Define[Tests](Row{
+		Code: "left-unreached", Kind: KindService, Severity: Warning, Effect: Doubts, Journaled: true, Explains: []Code{FailedWhileActive.Code},
+		Title: "{alias} has left {host}, because clients did not reach it there", Reason: "{detail}",
+		Remedy: "Nothing tests a standby from outside, so {host} goes last now. Look at its firewall, and at the address at which the service listens. " +
+			"When that is repaired, or was not the cause, move {alias} there, or run there: systemctl reload murakumo",
+	})
+	// ClosedAtVIP proves no outage: a rule of the kernel can redirect the port, or it can be that of an agent.
+	ClosedAtVIP = Define[LocalPort](Row{
+		Code: "closed-at-vip", Kind: KindService, Severity: Warning, After: 10 * time.Second,
+		Title:  "nothing listens at port {port} of {address}, a virtual IP of {alias} on {host}",
+		Reason: "the check passes at another address, but clients are probably refused",
+		Remedy: "Let the server listen at {address}, or at all addresses: ss -tulpn shows it. " +
+			"If clients use another port, or the kernel redirects this one, add a client-check that tests what they use.",
+	})
+	// FailedWhileActive is the problem of a standby that the service has left in another way. It raises no alert: the fault may be repaired.
 	FailedWhileActive = Define[Tests](Row{
 		Code: "failed-while-active", Kind: KindService, Severity: Info, Journaled: true,
 		Title: "the client-check of {alias} failed at {host} until another host took over", Reason: "{detail}",
@@ -105,7 +119,7 @@ var (
 		Code: "never-reached", Kind: KindConfiguration, Severity: Info,
 		Title: "the client-check of {alias} has never succeeded", Reason: "{detail}",
 		Remedy: "Let the service listen at the tested address and accept {peers}, or correct client-check in the file there. " +
-			"Until it succeeds once, its failures are no outage.",
+			"Until it succeeds once, it moves nothing, and its failures are an outage only if no client is served.",
 	})
 	NoTester = Define[Tests](Row{
 		Code: "no-tester", Kind: KindConfiguration, Severity: Info, After: time.Minute,
@@ -120,6 +134,27 @@ var OfClientChecks = []Code{Unreached.Code, PartlyUnreached.Code, StillUnreached
 
 // OfNewClients are the problems with which a listener takes no new client, and so no test, while it is only degraded.
 var OfNewClients = []Code{ListenerFull.Code, ListenerStarved.Code}
+
+// Why a service that is [Unreached] stays where it is.
+var (
+	MovingDidNotHelp = DefineFault[None](FaultRow{
+		Code: "moving-did-not-help", Title: "clients have reached a service on none of its hosts",
+		Reason: "it stays there, because moving it to each ready standby did not help",
+		Remedy: "Look for a fault that all hosts share: a rule of their firewalls, a backend, the address at which the service listens, or a client-check that no longer fits.",
+	})
+	NeverPassed = DefineFault[None](FaultRow{
+		Code: "never-passed", Title: "a client check has never succeeded, and no client is served",
+		Reason: "that check has never succeeded, so the service does not move",
+		Remedy: "Let the service listen at the tested address, and let the standbys through the firewall. If the check is wrong, correct client-check on all hosts.",
+	})
+	NotMoved = DefineFault[Obstacle](FaultRow{
+		Code: "not-moved", Title: "a service that clients do not reach stays on its host",
+		Reason: "it does not move by itself: {why}",
+	})
+)
+
+// Obstacle is why something does not happen, in words.
+type Obstacle struct{ Why string }
 
 // AnswersWithError is why a client check fails although the network works.
 var AnswersWithError = DefineFault[None](FaultRow{

@@ -52,7 +52,7 @@ var (
 	})
 	// LoopbackOnly degrades a service without a client check. It proves no outage: a rule of the kernel or a proxy can bring clients there.
 	LoopbackOnly = Define[LocalPort](Row{
-		Code: "loopback-only", Kind: KindService, Severity: Warning, NoticedLate: true,
+		Code: "loopback-only", Kind: KindService, Severity: Warning, NoticedLate: true, Explains: []Code{ClosedAtVIP.Code},
 		Title:  "port {port} of {alias} on {host} is now open only at {address}",
 		Reason: "the check passes there, but clients on other machines are probably refused",
 		Remedy: "Let that server listen at its other addresses again: ss -tlpn shows it. No failover follows from this. " +

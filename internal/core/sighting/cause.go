@@ -67,6 +67,7 @@ const (
 	Yielded        Code = "yielded"
 	Dying          Code = "service-died"
 	HookFailed     Code = "hook-failed"
+	Unreached      Code = "unreached"
 	TakeoverFailed Code = "takeover-failed"
 	CloudDeclined  Code = "cloud-declined"
 )

@@ -27,7 +27,7 @@ const (
 var failures = []Code{
 	HostRemoved, AliasRemoved, Moved, Drained, Stopped, PowerLost, Crashed, Stalled, LinkDown,
 	ServerCrashed, ServerShutDown, Silent, Unheard, LeaseLost, NotChosen, CheckFailed, Diverted, Excluded,
-	Preempted, LowerRank, Yielded, HookFailed, CloudDeclined, TakeoverFailed, Dying, Withheld, Unserved, PartlyServed,
+	Preempted, LowerRank, Yielded, HookFailed, CloudDeclined, TakeoverFailed, Dying, Withheld, Unserved, Unreached, PartlyServed,
 }
 
 // ofStandbys has what a cause means for an outage if its host did not serve.

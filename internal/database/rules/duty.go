@@ -58,12 +58,12 @@ type Release struct {
 }
 
 // Leave returns the event for a release. It is planned unless this host has failed or another one
-// is active. If only the cloud does not deliver the address, the server still works.
+// is active. If only the cloud does not deliver the address, or clients do not get here, the server still works.
 func (r Release) Leave(transitionID uint64) Leave {
 	isForced := r.Reason == failover.ReasonFailover || r.Reason == failover.ReasonConflict
 	return Leave{
 		TransitionID: transitionID,
-		Planned:      !isForced || r.Why.Is(cause.Undelivered),
+		Planned:      !isForced || r.Why.Is(cause.Undelivered) || r.Why.Is(cause.Unreached),
 		Final:        r.AliasRemoved || r.Reason == failover.ReasonShutdown,
 	}
 }

@@ -20,8 +20,9 @@ const minTimeout, maxTimeout = 2 * time.Second, 10 * time.Second
 
 // clientCheck is the client check of one alias in the file of this host.
 type clientCheck struct {
-	duty    config.Duty
-	timeout time.Duration
+	duty     config.Duty
+	timeout  time.Duration
+	checkLag time.Duration // see [config.Config.CheckLag]
 	// fingerprint is equal for checks that test the same in the same way, on all hosts.
 	fingerprint string
 	// listeners are those of this host that it tests; see [config.Config.TestedListeners].
@@ -43,6 +44,7 @@ func checksOf(cfg *config.Config) map[string]clientCheck {
 			continue
 		}
 		c := clientCheck{duty: d, timeout: min(max(timeouts[d.Name], minTimeout), maxTimeout), listeners: cfg.TestedListeners(d)}
+		c.checkLag = cfg.CheckLag(d.Name)
 		sum := sha256.Sum256([]byte(c.address().String() + " " + d.ClientCheck.String()))
 		c.fingerprint = fmt.Sprintf("%x", sum[:4])
 		all[d.Name] = c
@@ -61,16 +63,21 @@ func RealProbe(cfg func() *config.Config) Probe {
 				return ownAddressError(v.Prefix.Addr())
 			}
 		}
-		at := netip.AddrPortFrom(d.VIPs[0].Prefix.Addr(), 0)
-		err := check.CompileAt(d.ClientCheck, at, cfg().Environment()...)(check.AsTester(ctx))
-		if isSilence(err) && vip.LacksRoute(at.Addr()) {
-			return cutOffError(fmt.Sprintf("this machine has no route to %v", at.Addr()))
+		err := runAtVIP(ctx, d, cfg())
+		if at := d.VIPs[0].Prefix.Addr(); isSilence(err) && vip.LacksRoute(at) {
+			return cutOffError(fmt.Sprintf("this machine has no route to %v", at))
 		}
 		if isSilence(err) && errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return cutOffError("this machine has no free local port, or no address, for a connection")
 		}
 		return err
 	}
+}
+
+// runAtVIP runs the client check of an alias at its first virtual IP.
+func runAtVIP(ctx context.Context, d config.Duty, cfg *config.Config) error {
+	at := netip.AddrPortFrom(d.VIPs[0].Prefix.Addr(), 0)
+	return check.CompileAt(d.ClientCheck, at, cfg.Environment()...)(check.AsTester(ctx))
 }
 
 // UnlessCutOff returns a probe whose failures do not count while this host knows that it is cut off from the network of the

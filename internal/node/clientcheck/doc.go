@@ -5,6 +5,6 @@
 // while no host has the virtual IPs. Package availability chooses the testers, and judges their results.
 // If the active host falls silent, its testers go on until it is back or replaced.
 //
-// The outcome is only for reports. This package knows neither records nor duties,
-// so it cannot move a service.
+// While all testers fail, the active host looks for itself, with its [Inspector]. If the service is down,
+// package availability plans a move, and the observer orders it as an operator would.
 package clientcheck

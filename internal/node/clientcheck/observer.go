@@ -53,6 +53,13 @@ type Options struct {
 	WhyUnbound func(config.Duty) problem.Faults
 	// FoundElsewhere is [Tester.Found].
 	FoundElsewhere func(alias string, after time.Time) availability.State
+	// Inspector looks at a service from this host.
+	Inspector Inspector
+	// Move moves the alias of a failure to the first of some standbys that can take it, if isDue still reports true then. Its error is why none could.
+	Move func(ctx context.Context, failure problem.Tests, targets []netip.Addr, isDue func() bool) error
+	// StartsUnits, NoteReached and NoteRoundOver are those of the duties.
+	StartsUnits                func(alias string) bool
+	NoteReached, NoteRoundOver func(alias string)
 	// Changed is set when a problem has begun or ended.
 	Changed wake.Signal
 }
@@ -68,11 +75,16 @@ type Observer struct {
 	planned time.Time         // when watches last began and ended
 	// suspicions are about the aliases that have left this host.
 	suspicions map[string]*suspicion
+	inquiring  map[*watch]bool // those with an inquiry
+	moves      map[string]bool // the aliases whose move is under way
 }
 
 // NewObserver returns the observer of a host.
 func NewObserver(o Options) *Observer {
-	return &Observer{Options: o, outdated: wake.New(), watches: map[string]*watch{}, suspicions: map[string]*suspicion{}}
+	return &Observer{
+		Options: o, outdated: wake.New(), watches: map[string]*watch{}, suspicions: map[string]*suspicion{},
+		inquiring: map[*watch]bool{}, moves: map[string]bool{},
+	}
 }
 
 // Apply takes the client checks of a configuration.
@@ -185,7 +197,10 @@ func (o *Observer) Run(ctx context.Context) error {
 		}
 		o.pollAll(ctx, &polling, plan, begin)
 		var next <-chan time.Time
-		if o.judge() {
+		hasChecks := o.judge()
+		o.inquire(ctx, &polling.running)
+		o.move(ctx, &polling.running)
+		if hasChecks {
 			next = time.After(time.Until(due))
 			select { // hundreds of checks can fail in a row
 			case <-time.After(time.Until(now.Add(promptReplies))):
@@ -271,6 +286,7 @@ func (o *Observer) judge() (hasChecks bool) {
 		if w.judge(c, recall(o.State, c), o.inside(c, w), time.Now()) {
 			o.announce(alias, w.expected, len(w.problems) > 0)
 		}
+		o.planMove(c, w, time.Now())
 		if !w.keepsVerdict() {
 			remember(o.State, alias, w.verdict(time.Now()))
 		}

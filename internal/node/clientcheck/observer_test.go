@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/wake"
 )
@@ -40,6 +41,8 @@ func newActiveHost(t *testing.T, isProven bool, heard verdict) *activeHost {
 	}
 	h := &activeHost{t: t}
 	h.Observer = NewObserver(Options{
+		View:        catalog.New(catalog.Options{Self: netip.MustParseAddr("192.0.2.1")}).View,
+		StartsUnits: func(string) bool { return false }, NoteReached: func(string) {},
 		State: state.Open(t.TempDir(), netip.MustParseAddr("192.0.2.1"), slog.New(slog.DiscardHandler)), Changed: wake.New(),
 		HasDyingUnit: func(string) bool { return false },
 		ListenerDown: func(name string) (time.Time, bool) {

@@ -54,6 +54,8 @@ type result struct {
 	// Glitches counts how often tests have lately failed between two that succeeded. GlitchError is that of the latest one.
 	Glitches    int    `json:"glitches,omitempty"`
 	GlitchError string `json:"glitch_error,omitempty"`
+	// Further is about the other virtual IPs. All else is about the first one.
+	Further further `json:"further,omitzero"`
 }
 
 // split divides a poll into polls that fit a packet each.

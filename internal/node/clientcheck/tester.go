@@ -3,7 +3,9 @@ package clientcheck
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,6 +69,9 @@ type series struct {
 	found, hung finding
 	// unpassed has the beginnings of the first tests since the latest success.
 	unpassed []time.Time
+	// further has the other virtual IPs, and turn counts their tests.
+	further map[netip.Addr]furtherAddress
+	turn    int
 }
 
 // seriesID differs if earlier results say nothing about the present.
@@ -92,6 +97,9 @@ func (t *Tester) Apply(cfg *config.Config) {
 		if t.checks[alias].fingerprint != s.id.fingerprint {
 			delete(t.series, alias)
 		}
+		maps.DeleteFunc(s.further, func(at netip.Addr, _ furtherAddress) bool {
+			return !slices.ContainsFunc(t.checks[alias].duty.VIPs, func(v config.VIP) bool { return v.Prefix.Addr() == at })
+		})
 	}
 }
 
@@ -144,6 +152,9 @@ func (t *Tester) Run(ctx context.Context) error {
 				s.isDue = false
 				delay := s.nextDelay()
 				testing.Go(func() { t.test(ctx, c, s, delay) })
+				if other, found := s.nextFurther(c); found {
+					testing.Go(func() { t.testFurther(ctx, other, s) })
+				}
 			}
 		}
 		silenceDue = nil
@@ -189,10 +200,15 @@ func (t *Tester) run(ctx context.Context, c clientCheck) error {
 
 // next returns the series that follows this one, which may be nil.
 func (s *series) next(id seriesID) *series {
+	next := &series{id: id, further: map[netip.Addr]furtherAddress{}}
 	if s == nil {
-		return &series{id: id}
+		return next
 	}
-	return &series{id: id, glitches: s.glitches}
+	next.glitches = s.glitches
+	for at, a := range s.further {
+		next.further[at] = furtherAddress{hasPassed: a.hasPassed}
+	}
+	return next
 }
 
 // nextDelay returns how long the next test waits after its poll. At a fixed beat, the tests can get the same backend
@@ -245,7 +261,7 @@ func (s *series) result(now time.Time, proven string) result {
 	case errors.Is(s.err, check.ErrUnknown):
 		return result{Refusal: s.err.Error()}
 	}
-	r := result{Check: s.id.fingerprint, Proven: proven == s.id.fingerprint}
+	r := result{Check: s.id.fingerprint, Proven: proven == s.id.fingerprint, Further: s.furtherResult(now)}
 	if r.Glitches = s.glitches.Count(now); r.Glitches > 0 {
 		r.GlitchError = s.glitches.Error
 	}

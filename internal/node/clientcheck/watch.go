@@ -23,6 +23,8 @@ const contradictsAfter = 3 * testInterval
 
 // watch has the replies about one alias since the expectation of this host has changed.
 type watch struct {
+	alias    string
+	began    time.Time
 	expected expectation
 	series   uint16 // see question.Series
 	replies  map[netip.Addr]reply
@@ -40,7 +42,7 @@ type watch struct {
 	loneGlitch time.Time
 	// erraticUntil is the end of [availability.ClientCheck.IsErratic].
 	erraticUntil time.Time
-	// doubtedSince is since when all tests fail, if the latest judgement has found that this may be chance.
+	// doubtedSince is since when all tests fail, if the latest judgement has found too little evidence for an outage.
 	doubtedSince time.Time
 	// neverFailed reports that all tests succeeded when the watch before ended, and that none has failed since.
 	neverFailed bool
@@ -50,6 +52,11 @@ type watch struct {
 	// host has found whether its own listener or unit is down, and testers have tried it since its return. No test prolongs that.
 	byActive    bool
 	insideKnown time.Time
+	// tested is what the latest judgement rested on, and wasReached reports that any test has succeeded.
+	tested     availability.ClientCheck
+	wasReached bool
+	inquiry    *inquiry // nil unless all testers fail
+	moving
 }
 
 // reply is a result with the times at which it arrived, and at which it was due.
@@ -71,7 +78,7 @@ func newWatch(c clientCheck, expected expectation, m memory, since time.Time) *w
 	w := &watch{
 		series: uint16(rand.Uint32()), replies: map[netip.Addr]reply{}, refused: map[netip.Addr]time.Time{},
 		expected: expected, judged: since, confirmed: since, failed: since, replied: since,
-		insideKnown: since.Add(c.timeout + verdictOutlasts),
+		insideKnown: since.Add(c.timeout + verdictOutlasts), alias: c.duty.Name, began: since,
 	}
 	w.judge(c, m, inside{}, since)
 	return w
@@ -126,6 +133,12 @@ func (w *watch) failingTesters() (count int) {
 	return count
 }
 
+// allFail reports whether tests fail, and none succeeds.
+func (w *watch) allFail() bool {
+	failure, awaits := w.awaitsSuccess()
+	return awaits && failure != ""
+}
+
 // judge updates the problems, and reports whether one has begun or ended.
 func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (changed bool) {
 	maps.DeleteFunc(w.replies, func(_ netip.Addr, r reply) bool { return now.Sub(r.at) > repliesCount })
@@ -133,6 +146,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	tested.Listeners, tested.Unbound, tested.Unfinished = c.listeners, in.unbound, w.expected == unfinished
 	tested.HasWarned = slices.ContainsFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.FailsAtTimes.Code })
 	tested.HasLoneGlitch = now.Sub(w.loneGlitch) < availability.GlitchWindow
+	tested.Active = w.inquiry.witness(now)
 	tested.IsErratic = now.Before(w.erraticUntil)
 	if !m.verdict.ByActive && now.Sub(w.confirmed) < c.timeout+verdictOutlasts {
 		tested.Before = m.verdict.State
@@ -143,6 +157,7 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 			Tester: tester, Refusal: r.Refusal, Proven: r.Check == m.proven || w.proves(r.Check),
 			Failures: r.Failures, Since: r.at.Add(-r.FailingFor), FromFirst: r.FromFirst, Error: r.Error, Answered: r.Answered,
 			Glitches: r.Glitches, GlitchError: r.GlitchError,
+			Further: availability.Further{Passes: r.Further.Passes, Error: r.Further.Error, Since: r.at.Add(-r.Further.FailingFor)},
 		})
 	}
 	isDownByTests := tested.IsDown()
@@ -176,9 +191,9 @@ func (w *watch) judge(c clientCheck, m memory, in inside, now time.Time) (change
 	if tested.ShowsErratic(found) {
 		w.erraticUntil = now.Add(availability.GlitchWindow)
 	}
-	w.doubtedSince, _ = tested.MayFailByChance()
+	w.doubtedSince, _ = tested.MayBeDown()
 	changed = !slices.EqualFunc(found, w.problems, isSame)
-	w.problems, w.judged = found, now
+	w.problems, w.judged, w.tested = found, now, tested
 	return changed
 }
 

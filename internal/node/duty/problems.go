@@ -88,6 +88,7 @@ func (x *Duty) problems() []problem.Problem {
 	all = append(all, x.sharingProblems()...)
 	all = append(all, x.choiceProblems()...)
 	all = append(all, x.rankProblems()...)
+	all = append(all, x.unreachedProblems()...)
 	all = append(all, x.units.problems()...)
 	all = append(all, x.diskProblems()...)
 	if awaits := x.takeover.awaited(); awaits.Is(cause.WaitWatchdog) {

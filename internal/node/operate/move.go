@@ -20,6 +20,11 @@ import (
 
 // move moves a duty to another node. All others are held back meanwhile. It avoids the unfit hosts.
 func (c *Commands) move(ctx context.Context, o control.Order, user string, begin time.Time, unfit unfitHosts) ([]control.Step, error) {
+	return c.moveFor(ctx, o, user, begin, unfit, nil)
+}
+
+// moveFor is move for an operator if own is nil, or else for the daemon.
+func (c *Commands) moveFor(ctx context.Context, o control.Order, user string, begin time.Time, unfit unfitHosts, own *ownMove) ([]control.Step, error) {
 	if err := c.refusePaused(o.Alias); err != nil {
 		return nil, err
 	}
@@ -82,13 +87,20 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	} else if still.Address != from.Address {
 		return nil, control.Errorf(control.Conflict, "nothing was moved: %s has taken over %s meanwhile", still.Label(), o.Alias)
 	}
+	if own != nil && !own.isDue() {
+		return nil, errNotDue
+	}
 	others, active := bystanders(s, from.Address, target), []roster.Host{from}
 	release := sync.OnceFunc(func() { c.endMove(ctx, s, target, slices.Concat(others, active)) })
 	defer release()
 	r := heldForMove(o.Alias, user, target)
 	err = c.sendAll(ctx, others, r)
 	if err == nil {
-		r.Note = "moved it from this host to " + c.label(target)
+		if own != nil {
+			r.Hold.Cause = own.why
+		} else {
+			r.Note = "moved it from this host to " + c.label(target)
+		}
 		err = c.sendAll(ctx, active, r)
 	}
 	if err != nil {
@@ -100,7 +112,9 @@ func (c *Commands) move(ctx context.Context, o control.Order, user string, begin
 	if steps[0].Failed {
 		return append(steps, unstopped()...), nil
 	}
-	c.noteMove(ctx, o.Alias, user, from, target)
+	if own == nil {
+		c.noteMove(ctx, o.Alias, user, from, target)
+	}
 	if inCloud {
 		ctx, cancel := context.WithTimeout(ctx, moveTime)
 		defer cancel()

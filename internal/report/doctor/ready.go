@@ -136,10 +136,15 @@ func (a Assessment) whyUnready(s Service, c roster.Candidate) string {
 // Unfit returns the standbys of a service that are not ready, although the table calls them so, each
 // with the reason. A failover would choose them. It returns none unless the service is up.
 func (a Assessment) Unfit(alias string) map[netip.Addr]string {
-	s, _ := a.Service(alias)
-	if s.State != availability.Up {
+	if s, _ := a.Service(alias); s.State != availability.Up {
 		return nil
 	}
+	return a.Unready(alias)
+}
+
+// Unready is Unfit for a service in any state.
+func (a Assessment) Unready(alias string) map[netip.Addr]string {
+	s, _ := a.Service(alias)
 	all := map[netip.Addr]string{}
 	for _, c := range s.Candidates {
 		if c.KeepsTurn && c.Readiness != roster.Ready && !c.Reserved {

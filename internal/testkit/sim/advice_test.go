@@ -94,6 +94,7 @@ func TestOneOutageOfAUnit(t *testing.T) {
 		time.Sleep(time.Minute)
 		began := time.Now()
 		blockAt(c, h, sim.Refused)
+		c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Serves: true} })
 		h.EditUnit("server", func(u *sim.Unit) { kill(u); u.StartTakes = 20 * time.Second })
 		time.Sleep(10 * time.Second)
 		c.Within(time.Minute, "the outage ends", func() string { return unless(stateOn(t, h) != availability.Down, "it lasts") })

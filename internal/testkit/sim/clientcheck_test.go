@@ -143,7 +143,7 @@ func wantPeriod(t *testing.T, h *sim.Host, state availability.State, from, to ti
 	return history.Text()
 }
 
-// TestClientsBlocked: if all testers fail, the service is down. It stays where it is.
+// TestClientsBlocked: if all testers fail, the service is down. Without move-when-unreached, it stays where it is.
 func TestClientsBlocked(t *testing.T) {
 	for name, way := range map[string]sim.Way{"refused": sim.Refused, "dropped": sim.Dropped} {
 		t.Run(name, func(t *testing.T) {
@@ -294,7 +294,7 @@ func TestRepeatsKeepTheirCauses(t *testing.T) {
 	})
 }
 
-// TestOnlyTesterFails: a host that cannot test has no vote, and the one that remains proves no outage.
+// TestOnlyTesterFails: a host that cannot test has no vote, and the one that remains proves no outage while the active host serves clients.
 func TestOnlyTesterFails(t *testing.T) {
 	for name, cannotTest := range map[string]func(*sim.Host){
 		"dead":            (*sim.Host).Kill,
@@ -304,6 +304,7 @@ func TestOnlyTesterFails(t *testing.T) {
 			oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 				synctest.Wait()
 				cannotTest(c.Hosts[2])
+				c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Serves: true} })
 				blockAt(c, c.Hosts[0], sim.Refused)
 				isDegraded := hasState(t, c.Hosts[0], availability.Degraded, "server-02 cannot reach mysql-server")
 				c.Within(2*noticed, "degraded", isDegraded)
@@ -354,10 +355,11 @@ func TestNoTester(t *testing.T) {
 	})
 }
 
-// TestCheckNeverSucceeded: a wrong check is no outage, also if it replaces one that worked.
+// TestCheckNeverSucceeded: a wrong check is no outage while clients are served, also if it replaces one that worked.
 func TestCheckNeverSucceeded(t *testing.T) {
 	oneActiveWith(t, clientCheck(sim.WrongCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active, begin := c.Hosts[0], time.Now()
+		c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Serves: true} })
 		isMistake := hasState(t, active, availability.Up, "the client-check of mysql-server has never succeeded: connection refused")
 		c.Holds(10*time.Second, "a mistake", isMistake)
 

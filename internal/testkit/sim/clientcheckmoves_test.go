@@ -367,7 +367,7 @@ func TestDrainAwaitsCloud(t *testing.T) {
 	}
 }
 
-// TestTakeoverThatHelpsNobody: with a single tester the service is only degraded then, but the outage may not have ended.
+// TestTakeoverThatHelpsNobody: the outage goes on, also with a single tester.
 func TestTakeoverThatHelpsNobody(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		next, began := c.Hosts[1], time.Now()
@@ -376,8 +376,9 @@ func TestTakeoverThatHelpsNobody(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		c.Hosts[0].Start()
 		c.World.SetWays(nil)
+		opened := time.Now()
 		time.Sleep(10 * time.Second)
-		wantWords(t, historySince(t, next, began), "was down for", "and degraded for")
+		wantPeriod(t, next, availability.Down, began, opened)
 		return next
 	})
 }

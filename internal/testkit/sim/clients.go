@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/check"
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
+	"murakumo/internal/host/traffic"
 )
 
 // WrongCheck is a client check that no service passes.
@@ -32,8 +33,9 @@ const (
 
 // clientWays has the ways to the virtual IPs, and counts the tests on them.
 type clientWays struct {
-	way   func(from, holder *Host) Way // nil: all are open
-	tests map[*Host]int
+	way    func(from, holder *Host) Way // nil: all are open
+	tests  map[*Host]int
+	inside func(*Host) Inside // nil: the zero value
 }
 
 // SetClientCheck writes a client check for all services into the host's file; "" removes it.
@@ -54,6 +56,57 @@ func (w *World) SetWays(way func(from, holder *Host) Way) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.clients.way = way
+}
+
+// Inside is what an active host finds when it looks at its own service. The zero value: it works, and no packet arrives.
+type Inside struct {
+	Fails   bool // its own test
+	Ignores bool // connections arrive, and its firewall drops them
+	Serves  bool // clients that are no testers get answers
+}
+
+// SetInside decides that from now on.
+func (w *World) SetInside(inside func(*Host) Inside) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.clients.inside = inside
+}
+
+func (h *Host) inside() Inside {
+	w := &h.c.World
+	w.mu.Lock()
+	decide := w.clients.inside
+	w.mu.Unlock()
+	if decide == nil {
+		return Inside{}
+	}
+	return decide(h)
+}
+
+// testOwnService runs a client check on the active host.
+func (h *Host) testOwnService(_ context.Context, d config.Duty) error {
+	if h.inside().Fails || !h.Works() || d.ClientCheck.String() == WrongCheck {
+		return errors.New("connection refused")
+	}
+	return nil
+}
+
+// watchPackets stands for [traffic.Watch].
+func (h *Host) watchPackets(ctx context.Context, _ traffic.Service, see func(traffic.Sign)) error {
+	for {
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		switch in := h.inside(); {
+		case in.Serves:
+			see(traffic.Served)
+			return nil
+		case in.Ignores:
+			see(traffic.Asked)
+		}
+	}
 }
 
 // TakeTests returns how many client checks each host has run since the last call.

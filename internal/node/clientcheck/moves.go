@@ -1,0 +1,94 @@
+package clientcheck
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/core/roster"
+)
+
+// This file carries out [availability.ClientCheck.PlanMove].
+
+// The pause after a move that has left the service here doubles from the first to the second.
+const firstRetry, lastRetry = 2 * time.Second, time.Minute
+
+// moving is what a watch knows about moves during one outage.
+type moving struct {
+	plan availability.Move
+	// failure is what the tests have found.
+	failure     problem.Tests
+	isRoundOver bool
+	// isAnnounced reports that the plan has had targets in an earlier round of polls.
+	isAnnounced bool
+	// refusal is why the latest move was not made, and retryAt when the next one may begin.
+	refusal error
+	retryAt time.Time
+	pause   time.Duration
+}
+
+// planMove updates the plan of a watch that has just been judged, and adds to its problem why the service stays.
+func (o *Observer) planMove(c clientCheck, w *watch, now time.Time) {
+	alias := c.duty.Name
+	if w.tested.HasSuccess() && w.expected == working {
+		w.wasReached, w.moving = true, moving{}
+		o.NoteReached(alias)
+	}
+	w.plan = availability.Move{}
+	i := slices.IndexFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.Unreached.Code })
+	if i < 0 || w.expected != working {
+		return
+	}
+	w.plan = w.tested.PlanMove(roster.ServiceOf(o.View(), alias, nil), availability.Tenure{
+		MayMove: c.duty.MoveWhenUnreached, Lasts: now.Sub(w.began), WasReached: w.wasReached,
+		CheckLag: c.checkLag, StartsUnits: o.StartsUnits(alias), IsRoundOver: w.isRoundOver,
+	}, now)
+	if w.plan.IsRoundOver && !w.isRoundOver {
+		w.isRoundOver = true
+		o.NoteRoundOver(alias)
+		o.Changed.Set()
+	}
+	p, stays := &w.problems[i], w.plan.Stays
+	if len(w.plan.Targets) > 0 && w.refusal != nil {
+		stays = problem.NotMoved.With(problem.Obstacle{Why: w.refusal.Error()})
+	}
+	w.failure = problem.Tests{Alias: alias, Detail: p.Arguments["detail"], Since: p.Since}
+	if problem.NotMoved.In(stays) { // a fault without a remedy shows only as a part of the reason
+		p.Reason, p.Arguments["stays"] = p.Reason+"; {stays}", stays[0].Reason
+	}
+	p.Faults, p.TryMove = slices.Concat(p.Faults, stays), p.TryMove && !w.plan.IsRoundOver
+}
+
+// move begins the moves that are due, one at a time for each alias.
+func (o *Observer) move(ctx context.Context, running *sync.WaitGroup) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for alias, w := range o.watches {
+		if len(w.plan.Targets) == 0 || o.moves[alias] || time.Now().Before(w.retryAt) {
+			continue
+		}
+		if !w.isAnnounced { // one more round, so that the next host and the history know of the outage
+			w.isAnnounced = true
+			o.outdated.Set()
+			continue
+		}
+		o.moves[alias] = true
+		targets, failure := w.plan.Targets, w.failure
+		isDue := func() bool {
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			return o.watches[alias] == w && len(w.plan.Targets) > 0
+		}
+		running.Go(func() {
+			err := o.Move(ctx, failure, targets, isDue)
+			o.mu.Lock()
+			defer o.mu.Unlock()
+			delete(o.moves, alias)
+			w.pause = min(max(2*w.pause, firstRetry), lastRetry)
+			w.refusal, w.retryAt = err, time.Now().Add(w.pause)
+		})
+	}
+}

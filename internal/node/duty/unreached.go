@@ -1,0 +1,81 @@
+package duty
+
+import (
+	"time"
+
+	"murakumo/internal/cluster/state"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/cause"
+	"murakumo/internal/core/failover"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/report/journal"
+)
+
+// This file remembers that a service has left this host, because clients did not reach it. The state file has that, so a restart keeps it.
+
+// describeDemotion sets why this host goes last, and until when it counts as tried.
+func (x *Duty) describeDemotion(at *failover.Situation) {
+	left := x.State.Unreached(x.name)
+	x.demotion.set(catalog.Unreached, left.GoesLast)
+	at.Demoted = x.demotion.inForce()
+	if time.Until(left.At) < availability.RoundLasts { // otherwise the clock was set back
+		at.TriedUntil = left.At.Add(availability.RoundLasts)
+	}
+}
+
+// noteUnreached takes a change of the duty.
+func (x *Duty) noteUnreached(t failover.Transition, why cause.Cause) {
+	switch {
+	case why.Is(cause.Unreached):
+		x.State.NoteUnreached(x.name, state.Unreached{At: time.Now(), Error: why.Detail, GoesLast: true})
+		x.driver.Wake()
+	case t.Status == catalog.DutyActive.String() && x.demotion.inForce()&catalog.Unreached == 0: // a move has waived it
+		x.endUnreached()
+	}
+}
+
+// endUnreached lets this host have its usual place again. It still counts as tried.
+func (x *Duty) endUnreached() {
+	if left := x.State.Unreached(x.name); left.GoesLast {
+		left.GoesLast = false
+		x.State.NoteUnreached(x.name, left)
+		x.driver.Wake()
+	}
+}
+
+// NoteReached takes that another host has got the service from this one.
+func (d *Duties) NoteReached(alias string) {
+	if x := d.single.Get(alias); x != nil && x.hasVIPs.Load() { // the result of a test can arrive after the release
+		x.endUnreached()
+	}
+}
+
+// NoteOutage takes since when clients do not reach this host. A move is often over before the journal has that state, so the release dates it.
+func (d *Duties) NoteOutage(alias string, since time.Time) {
+	if x := d.single.Get(alias); x != nil {
+		x.unreachedSince.Store(&since)
+	}
+}
+
+// NoteRoundOver records that a service stays here although clients do not reach it.
+func (d *Duties) NoteRoundOver(alias string) {
+	if x := d.single.Get(alias); x != nil {
+		x.Log.Warn("this alias needs attention", "alias", alias, "why", cause.RoundOver.String())
+		x.note(journal.Attention, failover.Transition{}, cause.RoundOver)
+	}
+}
+
+// StartsUnits reports whether the units of an alias are being started or stopped.
+func (d *Duties) StartsUnits(alias string) bool {
+	x := d.single.Get(alias)
+	return x != nil && x.units.isWorking()
+}
+
+func (x *Duty) unreachedProblems() []problem.Problem {
+	left := x.State.Unreached(x.name)
+	if !left.GoesLast || x.demotion.inForce()&catalog.Unreached == 0 {
+		return nil
+	}
+	return []problem.Problem{problem.LeftUnreached.With(problem.Tests{Alias: x.name, Detail: left.Error, Since: left.At})}
+}

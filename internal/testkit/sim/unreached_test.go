@@ -1,0 +1,186 @@
+package sim_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/needs"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, a service moves because clients do not reach its active host.
+
+// movesWhenUnreached is a client check with the default of a file.
+func movesWhenUnreached(c *sim.Cluster) {
+	clientCheck(goodCheck)(c)
+	for _, h := range c.Hosts {
+		h.Edit(func(cfg *config.Config) { cfg.Duties[0].MoveWhenUnreached = true })
+	}
+}
+
+// firewallOn drops the packets of all clients at some hosts, and at no others.
+func firewallOn(c *sim.Cluster, hosts ...*sim.Host) {
+	c.World.SetWays(func(_, holder *sim.Host) sim.Way {
+		if slices.Contains(hosts, holder) {
+			return sim.Dropped
+		}
+		return sim.Open
+	})
+	c.World.SetInside(func(h *sim.Host) sim.Inside { return sim.Inside{Ignores: slices.Contains(hosts, h)} })
+}
+
+func acts(c *sim.Cluster, h *sim.Host) func() string { return func() string { return c.Acts(h) } }
+
+func reload(t *testing.T, hosts ...*sim.Host) {
+	t.Helper()
+	for _, h := range hosts {
+		if err := h.Reload(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestUnreachedMoves: clients are served again within 5 s, also in a pair. The host that was left goes last, also after its restart.
+func TestUnreachedMoves(t *testing.T) {
+	withPreempt := func(c *sim.Cluster) {
+		movesWhenUnreached(c)
+		for _, h := range c.Hosts {
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].Preempt = 2 * time.Second })
+		}
+	}
+	for name, story := range map[string]struct {
+		hosts  int
+		pardon func(*testing.T, *sim.Cluster)
+	}{
+		"until a reload": {3, func(t *testing.T, c *sim.Cluster) { reload(t, c.Hosts[0]) }},
+		"until a move": {2, func(t *testing.T, c *sim.Cluster) {
+			if _, err := move(t, c, c.Hosts[0]); err != nil {
+				t.Fatal(err)
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveOf(t, story.hosts, withPreempt, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				left, next, begin := c.Hosts[0], c.Hosts[1], time.Now()
+				firewallOn(c, left)
+				c.Within(5*time.Second, "moved", acts(c, next))
+				moved := time.Now()
+				c.Within(noticed, "up", hasState(t, next, availability.Up, "mysql-server has left server-01, because clients did not reach it there: timed out"))
+				time.Sleep(time.Second)
+				wantPeriod(t, next, availability.Down, begin, moved)
+				wantWords(t, journalsOf(c), "inactive reason=failover cause=unreached", "!command")
+				left.Shutdown()
+				left.Start()
+				c.Within(2*noticed, "started", acts(c, next))
+				c.Holds(15*time.Second, "preempt does not lead back", acts(c, next))
+				wantTimes(t, c, begin, time.Second, 0, 1)
+
+				firewallOn(c)
+				story.pardon(t, c)
+				c.Within(10*time.Second, "back", acts(c, left))
+				time.Sleep(noticed)
+				wantProblem(t, next, problem.LeftUnreached.Row, 0)
+				return left
+			})
+		})
+	}
+}
+
+// TestUnreachedEverywhere: each standby gets the service once. Neither reloads nor restarts begin another round.
+func TestUnreachedEverywhere(t *testing.T) {
+	oneActiveWith(t, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		last, begin := c.Hosts[2], time.Now()
+		stays := hasState(t, c.Hosts[0], availability.Down, "it stays there, because moving it to each ready standby did not help")
+		firewallOn(c, c.Hosts...)
+		c.Within(30*time.Second, "the round is over", stays)
+		for _, h := range c.Hosts {
+			h.Pause()
+			h.Start()
+			time.Sleep(3 * time.Second)
+			reload(t, h)
+		}
+		c.Holds(20*time.Second, "it stays", acts(c, last))
+		c.Within(noticed, "and says so", stays)
+		if _, _, moves := c.World.VIPTimes(begin); moves != 2 {
+			t.Errorf("it has moved %d times", moves)
+		}
+		return last
+	})
+}
+
+// TestUnreachedAnHourLater: a host that an earlier round has left is the last choice of the next one.
+func TestUnreachedAnHourLater(t *testing.T) {
+	needs.Long(t)
+	oneActiveOf(t, 2, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		firewallOn(c, c.Hosts[0])
+		c.Within(noticed, "moved", acts(c, c.Hosts[1]))
+		time.Sleep(noticed)
+		firewallOn(c, c.Hosts[1])
+		c.Within(2*noticed, "stays", hasState(t, c.Hosts[0], availability.Down, "it has had its round of moves for this hour"))
+		c.Hosts[0].Shutdown()
+		c.Hosts[1].Shutdown()
+		time.Sleep(availability.RoundLasts) // without daemons, that costs nothing
+		c.Hosts[1].Start()
+		c.Within(2*time.Minute, "active", acts(c, c.Hosts[1]))
+		c.Hosts[0].Start()
+		c.Within(30*time.Second, "moved back", acts(c, c.Hosts[0]))
+		return c.Hosts[0]
+	})
+}
+
+// TestUnreachedStays: these failures of all testers move nothing.
+func TestUnreachedStays(t *testing.T) {
+	testersAreBanned := func(_ *testing.T, c *sim.Cluster) {
+		firewallOn(c, c.Hosts[0])
+		c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Ignores: true, Serves: true} })
+	}
+	for name, story := range map[string]struct {
+		hosts int
+		fault func(*testing.T, *sim.Cluster)
+		state availability.State
+		says  string
+	}{
+		"clients are served":           {3, testersAreBanned, availability.Degraded, "cannot reach mysql-server"},
+		"clients of a pair are served": {2, testersAreBanned, availability.Degraded, "server-02 cannot reach mysql-server"},
+		"frozen": {3, func(t *testing.T, c *sim.Cluster) {
+			if _, err := c.Hosts[0].Core().Order(t.Context(), control.Order{Action: "freeze", Alias: sim.Service}); err != nil {
+				t.Fatal(err)
+			}
+			firewallOn(c, c.Hosts[0])
+		}, availability.Down, "it is frozen or paused"},
+		"a typing mistake": {2, func(t *testing.T, c *sim.Cluster) {
+			reloadClientCheck(t, c, sim.WrongCheck)
+		}, availability.Down, "that check has never succeeded, so the service does not move"},
+		"a typing mistake beside clients": {2, func(t *testing.T, c *sim.Cluster) {
+			c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Serves: true} })
+			reloadClientCheck(t, c, sim.WrongCheck)
+		}, availability.Up, "has never succeeded"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveOf(t, story.hosts, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				begin := time.Now()
+				story.fault(t, c)
+				time.Sleep(35 * time.Second)
+				c.Within(noticed, name, hasState(t, c.Hosts[1], story.state, story.says))
+				wantTimes(t, c, begin, 0, 0, 0)
+				return c.Hosts[0]
+			})
+		})
+	}
+}
+
+// TestUnreachedExclusive: if asked to, an exclusive service moves, too, and never has two hosts.
+func TestUnreachedExclusive(t *testing.T) {
+	oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive(); movesWhenUnreached(c) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		begin := time.Now()
+		firewallOn(c, c.Hosts[0])
+		c.Within(2*noticed, "moved", acts(c, c.Hosts[1]))
+		wantTimes(t, c, begin, time.Second, 0, 1)
+		return c.Hosts[1]
+	})
+}
