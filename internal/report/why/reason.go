@@ -97,7 +97,7 @@ var words = map[sighting.Code]wording{
 		again: lookAtLog, unresolved: "Not resolved: {product} still does not work on {node}. Its log has more"},
 	sighting.ServerShutDown: {text: "{product} was shut down on {node}", again: "Before you work on a server, run: mrkmctl pause {alias}", fault: true},
 	sighting.NotChosen:      {text: "follow no longer passed on {node}", again: "The log of the other tool says whether it has switched over, and why"},
-	sighting.Unreached:      {text: "{node} gave the service up, because clients did not reach it there", fault: true},
+	sighting.Unreached:      {text: "clients did not reach the service on {node}", fault: true},
 	sighting.Dying: {text: "restarting the service on {node} did not help", fault: true,
 		again: "It can recur until you know why. The log of the service on {node} may say it"},
 
