@@ -229,7 +229,7 @@ func (n *night) hitsAddr(f *nightFault, addr netip.Addr) bool {
 }
 
 var (
-	codesOfTests   = []sighting.Code{"unserved", "partly-served"}
+	codesOfTests   = []sighting.Code{"unserved", "partly-served", "unreached"}
 	codesOfSilence = []sighting.Code{"silent", "unheard", "crashed", "power-lost", "stalled", "link-down", "lease-lost"}
 	// triggerCodes has the codes that name a fault.
 	triggerCodes = map[trouble][]sighting.Code{
