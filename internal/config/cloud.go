@@ -54,8 +54,9 @@ var cloudForm = form[Cloud]{
 		}
 		return commandLine.print(&from.Command)
 	},
-	schema: commandLine.schema,
-	values: "`aws`, `hetzner`, or a command",
+	schema:  commandLine.schema,
+	values:  "`aws`, `hetzner`, or a command",
+	outline: cloudOutline,
 }.comparedAs((*Cloud).String)
 
 func (l *loader) cloud(v tree.Value, into *Cloud) {

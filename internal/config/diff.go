@@ -172,18 +172,24 @@ func leavesOf(all []leaf, path string, n *tree.Node) []leaf {
 }
 
 // oneLine writes a value on one line.
-func oneLine(n *tree.Node) string {
+func oneLine(n *tree.Node) string { return joined(n, oneLine) }
+
+// withoutSecrets is oneLine with what logs show of each part.
+func withoutSecrets(n *tree.Node) string { return cmp.Or(n.Shown, joined(n, withoutSecrets)) }
+
+// joined returns the text of a scalar, or else the texts of the parts of a value.
+func joined(n *tree.Node, text func(*tree.Node) string) string {
 	switch n.Kind {
 	case tree.Sequence:
 		var parts []string
 		for _, i := range n.Items {
-			parts = append(parts, oneLine(i))
+			parts = append(parts, text(i))
 		}
 		return strings.Join(parts, ", ")
 	case tree.Mapping:
 		var parts []string
 		for _, f := range n.Fields {
-			parts = append(parts, f.Key.Text+" "+oneLine(f.Value))
+			parts = append(parts, f.Key.Text+" "+text(f.Value))
 		}
 		return strings.Join(parts, ", ")
 	}
@@ -195,7 +201,7 @@ const longest = 200
 
 // shown returns a value for the log, on one line and without secrets.
 func shown(n *tree.Node) string {
-	text := cmp.Or(n.Shown, oneLine(n))
+	text := withoutSecrets(n)
 	if r := []rune(text); len(r) > longest {
 		text = string(r[:longest]) + "…"
 	}

@@ -200,8 +200,9 @@ var commandLine = form[Command]{
 		}
 		return n
 	},
-	schema: schema.Command,
-	values: "a command",
+	schema:  schema.Command,
+	values:  "a command",
+	outline: commandOutline,
 }.comparedAs(func(*Command) string { return "a program" }) // its path and its arguments are the host's own
 
 // regexpList is a list of regular expressions that ignore case. In `a, b` a comma within

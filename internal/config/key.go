@@ -43,7 +43,9 @@ type form[T any] struct {
 	// keep copies the value, for settings that a reload does not change.
 	keep func(to, from *T)
 	// compare replaces the printed value in the comparison of hosts; nil: it does not.
-	compare    comparison[T]
+	compare comparison[T]
+	// outline is set if a part of the value is the host's own: see [Alike].
+	outline    outline
 	needs      need
 	isOld      bool // see old
 	needsValue bool // see protects
@@ -78,6 +80,7 @@ func of[T, V any](field func(*T) *V, f form[V]) form[T] {
 
 		compare: func(from *T, respell func(string) string) (string, string) { return f.compared(field(from), respell) },
 
+		outline:    f.outline,
 		needsValue: f.needsValue,
 	}
 }

@@ -23,6 +23,8 @@ type KeyText struct {
 	Text    string // sentences
 	Takes   When
 	Agree   Agreement
+
+	outline outline
 }
 
 // Reference describes all keys.
@@ -60,7 +62,7 @@ func tableOf[T any](old *Table, section, under string, keys []key[T]) Table {
 }
 
 func (k key[T]) text() KeyText {
-	text := KeyText{Name: k.name, Default: k.def, Values: k.form.values, Text: k.doc, Takes: k.takes, Agree: k.agree}
+	text := KeyText{Name: k.name, Default: k.def, Values: k.form.values, Text: k.doc, Takes: k.takes, Agree: k.agree, outline: k.form.outline}
 	if k.takes == AtStart {
 		text.Text += " Takes effect after a restart."
 	}

@@ -24,6 +24,7 @@ func scriptForm(parse scriptParser) form[*expr.Script] {
 		read:    func(l *loader, v tree.Value, into **expr.Script) { l.script(v, parse, into) },
 		print:   printScript,
 		compare: compareScript,
+		outline: parse.outline,
 		schema:  schema.Command,
 		values:  "an expression, or a command",
 	}

@@ -22,7 +22,8 @@ var unitList = listing("names of units, one or several", "the name of a unit of 
 		l.Problem(v.Place, v.Key, "has %d units, and %d are allowed", len(*read), maxUnits)
 	}
 }).also(notBlank[string]("the name of a unit of systemd, or several")).
-	comparedAs(func(units *[]string) string { return count(len(*units), "unit") }) // distributions have other names
+	comparedAs(func(units *[]string) string { return count(len(*units), "unit") }). // distributions have other names
+	outlined(unitsOutline)
 
 const deviceForm = "the path of a block device, such as /dev/drbd0"
 

@@ -1,6 +1,7 @@
 package part
 
 import (
+	"cmp"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -18,19 +19,26 @@ type Host struct {
 	// Own are its addresses. Peers has those of each host that gets the file.
 	Own   []netip.Addr
 	Peers [][]netip.Addr
+	// MayDiffer has the entries of may-differ in all its files.
+	MayDiffer []string
 }
 
 // Fit returns the text of a file for one host. The host keeps:
 //
-//   - its own keys, and those in its may-differ, unless the file names them. A key that has the same value
-//     in Base counts as not named, and one that only Base has is removed;
+//   - what hosts do not compare, unless the file names that key: see [fitter.keeps]. A key that has the same
+//     value in Base counts as not named, and one that only Base has is removed;
 //   - the interface of a virtual IP, in the same way;
-//   - its own address, where a check or a listener has the address of one other host.
+//   - its own address, where a check, a hook or a listener has the address of one other host.
 //
 // All other lines stay as they are.
 func Fit(f File, h Host) []byte {
 	x := fitter{Host: h, sheet: newSheet(f.Text)}
-	want := x.mapping(versions{parse(f.Text), parse(h.Earlier), parse(f.Base)}, "", nil)
+	all := versions{parse(f.Text), parse(h.Earlier), parse(f.Base)}
+	aliases := all.at("alias")
+	for _, e := range slices.Concat(entries("alias", aliases.earlier), entries("alias", aliases.base)) {
+		x.MayDiffer = slices.Concat(x.MayDiffer, exemptions(e.keys))
+	}
+	want := x.mapping(all, "", nil)
 	if text := x.sheet.text(); merge.Same(parse(text), want) {
 		return text
 	}
@@ -67,14 +75,42 @@ func (v versions) isUnnamed() bool { return isSame(v.file, v.base) }
 
 func isSame(a, b *tree.Node) bool { return a == b || a != nil && b != nil && merge.Same(a, b) }
 
+// exemptions returns the entries of may-differ in a mapping, which may be nil.
+func exemptions(mapping *tree.Node) []string {
+	list := versions{file: mapping}.at("may-differ").file
+	return strings.FieldsFunc(textOf(list), func(c rune) bool { return c == ',' || c == ' ' })
+}
+
+// keeps reports whether a key of a mapping stays as the host has it. That is so if the operator has not named it, and the
+// comparison of hosts would pass over the difference. An exemption counts on this host, and on that of the base.
+func (x fitter) keeps(mapping versions, path, key string, exempt []string) bool {
+	v, below := mapping.at(key), tree.Join(path, canonical(key))
+	if mapping.earlier == nil || hasEntries(below) || !v.isUnnamed() {
+		return false
+	}
+	row, _ := config.KeyAt(below)
+	isExempt := slices.Contains(exempt, key) || config.IsBelow(below, x.MayDiffer...)
+	return row.Agree == config.Own || isExempt || config.Alike(below, v.file, v.earlier, slices.Concat(x.Peers...)) ||
+		path == "alias" && mapping.mayBeOtherServers()
+}
+
+// forOneHost are the keys with which a service has one active host.
+var forOneHost = append([]string{"vip", "units", "on-activate", "on-inactivate", "exclusive", "follow", "dns"}, config.DatabaseKinds...)
+
+// mayBeOtherServers reports whether the aliases of the host and of the base only share their name in DNS.
+func (v versions) mayBeOtherServers() bool {
+	if v.base == nil || slices.ContainsFunc(forOneHost, func(key string) bool { return v.at(key).file != nil }) {
+		return false
+	}
+	priority := v.at("priority")
+	own, other := cmp.Or(textOf(priority.earlier), "master"), cmp.Or(textOf(priority.base), "master")
+	return own != other || own == "backup"
+}
+
 // mapping fits the keys of a mapping. path is as for [config.KeyAt], and exempt are the keys in may-differ.
 func (x fitter) mapping(v versions, path string, exempt []string) *tree.Node {
-	exempt = append(strings.FieldsFunc(textOf(v.at("may-differ").earlier), func(c rune) bool { return c == ',' || c == ' ' }), exempt...)
-	keeps := func(key string) bool {
-		below := tree.Join(path, canonical(key))
-		row, _ := config.KeyAt(below)
-		return (row.Agree == config.Own || slices.Contains(exempt, key)) && !hasEntries(below) && v.at(key).isUnnamed()
-	}
+	exempt = slices.Concat(exempt, exemptions(v.earlier), exemptions(v.base))
+	keeps := func(key string) bool { return x.keeps(v, path, key, exempt) }
 	out := &tree.Node{Kind: tree.Mapping}
 	for _, f := range v.file.Fields {
 		value := v.at(f.Key.Text)
@@ -102,7 +138,7 @@ func (x fitter) mapping(v versions, path string, exempt []string) *tree.Node {
 // withAddress are the keys in which a host has its own address.
 var withAddress = []string{
 	"alias.check", "alias.follow", "alias.unit-check", "alias.rank-checks", "health-check.script", "health-check.command",
-	"proxy.listen", "address", "http-address",
+	"alias.on-activate", "alias.on-inactivate", "alias.verify", "alias.cloud", "proxy.listen", "address", "http-address",
 }
 
 // value fits a value that the file sets.

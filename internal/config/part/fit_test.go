@@ -42,6 +42,37 @@ func TestFit(t *testing.T) {
 			file: web + "    may-differ: check\n", earlier: web + "    may-differ: check\n    check: tcp_check 81\n",
 			want: web + "    may-differ: check\n    check: tcp_check 81\n",
 		},
+		"an edit leaves what hosts do not compare": {
+			base:    web + "    check: redis_check 6379, '10.0.0.1', 'a'\n    on-activate: /bin/route a\n    units: httpd\n",
+			file:    web + "    check: redis_check 6379, '10.0.0.1', 'a'\n    on-activate: /bin/route a\n    units: httpd\n    interval: 5\n",
+			earlier: web + "    check: redis_check 6379, '10.0.0.2', 'b'\n    on-activate: /bin/route b\n    units: apache2\n",
+			want:    web + "    check: \"redis_check 6379, '10.0.0.2', 'b'\"\n    on-activate: /bin/route b\n    units: apache2\n    interval: 5\n",
+		},
+		"and ends the differences that they report": {
+			base:    web + "    check: tcp_check 80\n    on-activate: /bin/route\n    units: a, b\n",
+			file:    web + "    check: tcp_check 80\n    on-activate: /bin/route\n    units: a, b\n",
+			earlier: web + "    check: tcp_check 81\n    units: a\n",
+			want:    web + "    check: tcp_check 80\n    on-activate: /bin/route\n    units: a, b\n",
+		},
+		"a changed hook gets its address": {
+			base: web + "    on-activate: /bin/old\n", file: web + "    on-activate: /bin/route 10.0.0.1\n",
+			earlier: web + "    on-activate: /bin/old\n", want: web + "    on-activate: /bin/route 10.0.0.2\n",
+		},
+		"a backup is another server": {
+			base: web + "    check: tcp_check 80\n", file: web + "    check: tcp_check 80\n    interval: 5\n",
+			earlier: web + "    priority: backup\n    check: tcp_check 81\n", want: web + "    check: tcp_check 81\n    interval: 5\n    priority: backup\n",
+		},
+		"a new host gets the own keys of the file": {base: web + "    rank: 5\n", file: web + "    rank: 5\n", want: web + "    rank: 5\n"},
+		"the exception of the edited host does not spread": {
+			base: web + "    may-differ: check\n    check: tcp_check 81\n", file: web + "    may-differ: check\n    check: tcp_check 81\n    interval: 5\n",
+			earlier: web + "    check: tcp_check 80\n", want: web + "    check: tcp_check 80\n    interval: 5\n",
+		},
+		"may-differ covers listeners and the resolver": {
+			base:    web + "proxy:\n  www:\n    to: a\nresolver: a\n",
+			file:    web + "proxy:\n  www:\n    to: a\nresolver: a\n",
+			earlier: web + "    may-differ: proxy.to, resolver\nproxy:\n  www:\n    to: b\nresolver: b\n",
+			want:    web + "    may-differ: proxy.to, resolver\nproxy:\n  www:\n    to: b\nresolver: b\n",
+		},
 		"its address in a check and a listener": {
 			file:    web + "    check: tcp_check 81, '10.0.0.1'\nproxy:\n  www:\n    listen: 10.0.0.1:80\n    backends: 10.0.0.1:81\n",
 			earlier: web + "    check: tcp_check 80, '10.1.0.2'\n",

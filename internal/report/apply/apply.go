@@ -121,10 +121,21 @@ func (s *Session) Definition(ctx context.Context, name string) (part.File, error
 		host = slices.Concat(service.Active, service.Hosts)[0]
 	}
 	reply, err := s.ask(ctx, host, agent.Request{Action: agent.Define, Name: name})
+	if err == nil && reply.Change != nil && s.isSettled(ctx, *reply.Change) {
+		reply, err = s.ask(ctx, host, agent.Request{Action: agent.Define, Name: name, Settled: true})
+	}
 	if err != nil {
 		return part.File{}, err
 	}
 	return *reply.File, nil
+}
+
+// isSettled reports whether a host of a change answers, and does not store it. Then it has ended, or has not begun.
+func (s *Session) isSettled(ctx context.Context, c plan.Change) bool {
+	return slices.ContainsFunc(c.Hosts, func(host netip.Addr) bool {
+		reply, err := s.ask(ctx, host, agent.Request{Action: agent.Describe})
+		return err == nil && reply.Cluster.Self == host && reply.Cluster.Own.Unfinished == nil
+	})
 }
 
 // maxRounds bounds the survey. It takes two rounds, and one more for each host that leads to further ones.
@@ -132,6 +143,12 @@ const maxRounds = 20
 
 // Plan lets all hosts of the files test them, and changes nothing.
 func (s *Session) Plan(ctx context.Context, wish plan.Wish) (plan.Plan, error) {
+	// A service can have moved while an editor was open.
+	now, err := s.ask(ctx, s.survey.Cluster.Self, agent.Request{Action: agent.Describe})
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	s.survey.Cluster = *now.Cluster
 	s.survey.Wish, s.survey.Trials = wish, map[netip.Addr]plan.Trial{}
 	if err := s.survey.Check(); err != nil {
 		return plan.Plan{}, err

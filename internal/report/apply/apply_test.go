@@ -20,6 +20,8 @@ type script struct {
 	requests []string
 	fails    []string
 	resumes  bool
+	active   int         // of hosts
+	stores   []plan.Host // the hosts that have the record of a change
 }
 
 var hosts = []plan.Host{
@@ -42,7 +44,7 @@ func (s scripted) Ask(_ context.Context, r agent.Request) (agent.Reply, error) {
 	if s.requests = append(s.requests, request); slices.Contains(s.fails, request) {
 		return agent.Reply{}, errors.New("it fails")
 	}
-	web := plan.Placement{Hosts: []netip.Addr{hosts[0].Address, hosts[1].Address, hosts[2].Address}, Active: []netip.Addr{hosts[0].Address}}
+	web := plan.Placement{Hosts: []netip.Addr{hosts[0].Address, hosts[1].Address, hosts[2].Address}, Active: []netip.Addr{hosts[s.active].Address}}
 	trial := &plan.Trial{Host: s.host, Rewrites: true}
 	if s.resumes {
 		trial.Unfinished = &plan.Change{Files: []string{"web.yml"}, Hosts: web.Hosts}
@@ -53,7 +55,50 @@ func (s scripted) Ask(_ context.Context, r agent.Request) (agent.Reply, error) {
 	if slices.Contains(s.fails, "file "+s.host.Name) {
 		trial.Mistakes = []string{"a mistake"}
 	}
-	return agent.Reply{Cluster: &plan.Cluster{Self: hosts[0].Address, Hosts: hosts, Services: map[string]plan.Placement{"web": web}}, Trial: trial}, nil
+	cluster := &plan.Cluster{Self: s.host.Address, Hosts: hosts, Services: map[string]plan.Placement{"web": web}}
+	reply := agent.Reply{Cluster: cluster, Trial: trial, File: &part.File{Text: []byte("loaded")}}
+	if slices.Contains(s.stores, s.host) && !r.Settled {
+		reply.Change, reply.File.Text = &plan.Change{Hosts: web.Hosts}, []byte("unfinished")
+		cluster.Own.Unfinished = reply.Change
+	}
+	return reply, nil
+}
+
+func (all *script) open(t *testing.T) *Session {
+	t.Helper()
+	s := &Session{Say: func(string) {}, Dial: func(_ context.Context, h plan.Host) (Link, error) {
+		return scripted{all, hosts[max(0, slices.Index(hosts, h))]}, nil
+	}}
+	if err := s.Open(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+var webWish = plan.Wish{Files: []part.File{{Name: "web.yml", Text: []byte("alias: web\n")}}}
+
+func TestServiceMovesDuringEdit(t *testing.T) {
+	all := &script{}
+	s := all.open(t)
+	all.active = 1
+	if p, err := s.Plan(t.Context(), webWish); err != nil || p.Steps[2].Name != "b" {
+		t.Errorf("the active host b is not the last one: %+v, %v", p.Steps, err)
+	}
+}
+
+func TestEditOpensNoEndedChange(t *testing.T) {
+	for _, c := range []struct {
+		all  *script
+		want string
+	}{
+		{&script{stores: hosts}, "unfinished"},
+		{&script{stores: hosts[:2]}, "loaded"},
+		{&script{stores: hosts[:2], fails: []string{"describe c"}}, "unfinished"},
+	} {
+		if f, err := c.all.open(t).Definition(t.Context(), "web"); err != nil || string(f.Text) != c.want {
+			t.Errorf("%v store it, %v fails: got %s, %v", c.all.stores, c.all.fails, f.Text, err)
+		}
+	}
 }
 
 // TestAllOrNone: a is active. want has the requests that change files, and whether the earlier ones are dropped.
@@ -76,14 +121,9 @@ func TestAllOrNone(t *testing.T) {
 		{fails: "install c,restore c", want: "install b, install c, restore c, restore b", outcome: Unfinished},
 	} {
 		all := &script{fails: strings.Split(c.fails, ","), resumes: c.resumes}
-		s := &Session{Say: func(string) {}, Dial: func(_ context.Context, h plan.Host) (Link, error) {
-			return scripted{all, hosts[max(0, slices.Index(hosts, h))]}, nil
-		}}
-		if err := s.Open(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		s := all.open(t)
 		outcome := Refused
-		p, err := s.Plan(t.Context(), plan.Wish{Files: []part.File{{Name: "web.yml", Text: []byte("alias: web\n")}}})
+		p, err := s.Plan(t.Context(), webWish)
 		if err == nil {
 			outcome, err = s.Apply(t.Context(), p)
 		}

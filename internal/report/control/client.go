@@ -219,6 +219,16 @@ type permissionError string
 func (e permissionError) Error() string { return string(e) }
 func (permissionError) Unwrap() error   { return fs.ErrPermission }
 
+type absentError string
+
+func (e absentError) Error() string { return string(e) }
+
+// IsAbsent reports whether a request has failed because the socket is missing, or nothing listens on it.
+func IsAbsent(err error) bool {
+	_, is := errors.AsType[absentError](err)
+	return is
+}
+
 // explain turns a connection error into a sentence that says what to do. If the caller
 // cancelled the request, it returns the error of its context.
 func (c *Client) explain(ctx context.Context, err error) error {
@@ -233,9 +243,9 @@ func (c *Client) explain(ctx context.Context, err error) error {
 	case errors.Is(err, fs.ErrNotExist) && os.Geteuid() != 0 && missing == nil:
 		return permissionError(fmt.Sprintf("no control socket %s, but murakumo runs as root: use sudo", c.path))
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENOTDIR):
-		return fmt.Errorf("no control socket %s: is murakumo running? If its `socket` setting is another path, pass that with -S", c.path)
+		return absentError(fmt.Sprintf("no control socket %s: is murakumo running? If its `socket` setting is another path, pass that with -S", c.path))
 	case errors.Is(err, unix.ECONNREFUSED):
-		return fmt.Errorf("nothing listens on %s: start murakumo, or pass the path of its socket with -S", c.path)
+		return absentError(fmt.Sprintf("nothing listens on %s: start murakumo, or pass the path of its socket with -S", c.path))
 	case errors.Is(err, fs.ErrPermission):
 		return permissionError(fmt.Sprintf("no permission for %s: run this as root or as the user of the daemon", c.path))
 	case errors.Is(err, unix.EPROTOTYPE):

@@ -19,7 +19,7 @@ exec nsenter -t "$host" -m -p -n -u -i -C -- /usr/bin/env -i HOME=/root PATH=/us
 `
 
 // TestAnsible runs the role on two hosts, with the inventory of examples/ansible. Then it runs it again, with a mistake,
-// with a check that fails, and with a setting that needs a restart.
+// with a check that fails, with a setting that needs a restart, with a package file of another name, and with another key.
 func TestAnsible(t *testing.T) {
 	needs.OnlySoak(t)
 	needs.Program(t, "ansible-playbook", "ansible-core")
@@ -108,4 +108,25 @@ func TestAnsible(t *testing.T) {
 	for _, h := range []*container.Host{a, b} {
 		s.sh(h, "mrkmctl get node_lifetime | grep 17")
 	}
+
+	// A new package file waits for the gate, which a drained standby keeps closed for the other host.
+	awaitReady()
+	next := filepath.Join(dir, "next.deb")
+	if err := os.Symlink(deb, next); err != nil {
+		t.Fatal(err)
+	}
+	s.sh(b, "mrkmctl drain")
+	if out, err := run("-e", "murakumo_timeout=2s", "-e", "murakumo_package="+next); err == nil || !strings.Contains(out, "DO NOT STOP") {
+		t.Errorf("a new package on the last host of a service: %v", err)
+	}
+	s.sh(a, "test ! -e /root/next.deb")
+	s.sh(b, "mrkmctl undrain")
+
+	// Whether the first host notices the wrong key in time or not, the hosts must not be left with different ones.
+	awaitReady()
+	_, err = run(append(settings("5432", `"gossip-node-lifetime": 17, `), "-e", "murakumo_key=fedcba9876543210")...)
+	if s.sh(a, "cat /etc/murakumo.key*") != s.sh(b, "cat /etc/murakumo.key*") {
+		t.Errorf("the hosts have different keys, after a run with the error %v", err)
+	}
+	awaitReady()
 }

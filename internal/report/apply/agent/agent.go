@@ -145,36 +145,34 @@ func (a *Agent) describe(ctx context.Context) (*plan.Cluster, error) {
 	return c, nil
 }
 
-// define returns the file that has a service or a listener. In an unfinished change, that is the operator's text.
-func (a *Agent) define(ctx context.Context, name string) (*part.File, error) {
+// define returns the file that has a service or a listener. In a change that is not settled, it returns the operator's
+// text, and that change.
+func (a *Agent) define(ctx context.Context, name string, settled bool) (*part.File, *plan.Change, error) {
 	s, err := a.look(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defines := func(text []byte) bool {
 		c := part.ContentsOf(text)
 		return slices.Contains(c.Services, name) || slices.Contains(c.Listeners, name)
 	}
-	if s.Record != nil {
+	if s.Record != nil && !settled {
 		for _, f := range s.Record.Wanted {
 			if defines(f.Text) || defines(s.Record.Earlier[f.Name]) {
-				return &f, nil
+				return &f, &s.Record.Change, nil
 			}
 		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(s.Disk.Parts)) {
 		if text := s.Disk.Parts[file]; defines(text) {
-			base := s.Loaded.Parts[file] // what somebody has edited without a reload counts as changed
-			if base == nil {
-				base = text
-			}
-			return &part.File{Name: file, Text: text, Base: base}, nil
+			// What somebody has edited without a reload counts as changed.
+			return &part.File{Name: file, Text: text, Base: s.Loaded.Parts[file]}, nil, nil
 		}
 	}
 	if defines(s.Disk.Main) {
-		return nil, errors.New(inMainFile(name, s.Disk, name+".yml"))
+		return nil, nil, errors.New(inMainFile(name, s.Disk, name+".yml"))
 	}
-	return nil, fmt.Errorf("no file in %s defines %s", config.Folder(s.Disk.Path), name)
+	return nil, nil, fmt.Errorf("no file in %s defines %s", config.Folder(s.Disk.Path), name)
 }
 
 // inMainFile returns the refusal of a definition in the main file, which also has the identity and the key of a host.

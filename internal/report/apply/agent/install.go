@@ -50,8 +50,11 @@ func (a *Agent) bring(ctx context.Context, texts map[string][]byte, undo bool) e
 		return err
 	}
 	loaded, err := a.Daemon.Loaded(ctx)
-	if err != nil { // it has not started with the other files
-		return a.restart(ctx, 0)
+	if control.IsAbsent(err) { // it has not started with the other files
+		return a.restart(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	isLoaded := true
 	for name, text := range texts {
@@ -70,19 +73,20 @@ func (a *Agent) bring(ctx context.Context, texts map[string][]byte, undo bool) e
 	if own, _ := a.work.divide(loaded.Waiting); own == nil {
 		return nil
 	}
-	return a.restart(ctx, loaded.PID)
+	return a.restart(ctx)
 }
 
-// restart replaces the daemon with a process ID, or starts one if that is 0. The new one keeps the duties.
-func (a *Agent) restart(ctx context.Context, pid int) error {
+// restart replaces the daemon, or starts one. The new one keeps the duties.
+func (a *Agent) restart(ctx context.Context) error {
 	unit := a.work.seen.Unit
 	if unit == "" {
 		return errors.New("its daemon does not answer, and systemd does not run it")
 	}
-	found, err := systemd.ReadOne(ctx, "RestartKillSignal", unit)
+	found, err := systemd.ReadOne(ctx, "RestartKillSignal,MainPID", unit)
 	if err != nil {
 		return err
 	}
+	pid, _ := strconv.Atoi(found["MainPID"]) // 0: none runs
 	args := []string{"restart", "--", unit}
 	if pid != 0 && found["RestartKillSignal"] != strconv.Itoa(int(syscall.SIGUSR1)) { // systemd before 244 would release the duties
 		args = []string{"kill", "--kill-who=main", "--signal=USR1", "--", unit}

@@ -37,7 +37,7 @@ type Action string
 // The actions, in the order of a change. Those before Lock change nothing.
 const (
 	Describe Action = "describe" // returns the Cluster
-	Define   Action = "define"   // returns the File that defines Name
+	Define   Action = "define"   // returns the File that defines Name, and the Change if it is the text of an unfinished one
 	Try      Action = "try"      // returns the Trial for a Question. The actions below are about the last one
 	Lock     Action = "lock"     // keeps other operators out, unless the host has changed since its trial
 	Store    Action = "store"    // stores the Change, with the earlier files
@@ -53,6 +53,8 @@ type Request struct {
 	Name     string         `json:"name,omitempty"`
 	Question *plan.Question `json:"question,omitempty"`
 	Change   *plan.Change   `json:"change,omitempty"`
+	// Settled makes Define ignore the unfinished change of the host.
+	Settled bool `json:"settled,omitempty"`
 	// Timeout limits each wait. With Force, a daemon restarts although the cluster needs it.
 	Timeout time.Duration `json:"timeout,omitempty"`
 	Force   bool          `json:"force,omitempty"`
@@ -65,6 +67,7 @@ type Reply struct {
 	Cluster  *plan.Cluster `json:"cluster,omitempty"`
 	Trial    *plan.Trial   `json:"trial,omitempty"`
 	File     *part.File    `json:"file,omitempty"`
+	Change   *plan.Change  `json:"change,omitempty"`
 	Note     string        `json:"note,omitempty"`
 }
 
@@ -116,7 +119,7 @@ func (a *Agent) answer(ctx context.Context, line string, reply *Reply) (err erro
 	case r.Action == Describe:
 		reply.Cluster, err = a.describe(ctx)
 	case r.Action == Define:
-		reply.File, err = a.define(ctx, r.Name)
+		reply.File, reply.Change, err = a.define(ctx, r.Name, r.Settled)
 	case r.Action == Try && r.Question != nil && a.lockFile == nil:
 		reply.Trial, err = a.try(ctx, *r.Question)
 	case r.Action == Lock && a.work != nil:

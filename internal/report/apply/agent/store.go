@@ -113,7 +113,7 @@ func (a *Agent) finish() (note string, _ error) {
 	var saved []string
 	for name, text := range a.record.Unloaded {
 		if text != nil && !bytes.Equal(text, disk.Parts[name]) {
-			path := disk.PathOf(name) + ".save"
+			path := savePath(disk.PathOf(name))
 			if err := writeFile(path, text, private); err != nil {
 				return "", err
 			}
@@ -124,6 +124,17 @@ func (a *Agent) finish() (note string, _ error) {
 		note = "the text that was edited there without a reload is in " + strings.Join(saved, ", ")
 	}
 	return note, removeFile(recordPath(disk.Path))
+}
+
+// savePath returns a free name for the copy of a file.
+func savePath(file string) string {
+	path := file + ".save"
+	for n := 1; ; n++ {
+		if _, err := os.Lstat(path); err != nil {
+			return path
+		}
+		path = fmt.Sprintf("%s.save.%d", file, n)
+	}
 }
 
 // put makes the disk have some texts.
@@ -151,7 +162,7 @@ type access struct {
 var private = access{-1, -1, 0o600}
 
 // accessOf returns the access that a part has, or else the main file, so that the daemon can read it whatever its
-// user is. Others cannot read a secret.
+// user is. Others can read no secret, and no new part: the arguments of a program can have one.
 func (w *work) accessOf(path string) access {
 	a := access{-1, -1, 0o644}
 	for _, model := range []string{w.seen.Disk.Path, path} {
@@ -160,7 +171,7 @@ func (w *work) accessOf(path string) access {
 			a = access{int(owner.Uid), int(owner.Gid), info.Mode().Perm()}
 		}
 	}
-	if slices.Contains(w.secret, path) {
+	if _, missing := os.Stat(path); missing != nil || slices.Contains(w.secret, path) {
 		a.mode &^= 0o007
 	}
 	return a

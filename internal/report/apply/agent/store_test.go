@@ -26,20 +26,27 @@ func newHost(t *testing.T) (folder string, newAgent func() *Agent) {
 	must(t, writeFile(filepath.Join(folder, "web.yml"), []byte("alias: web\n"), access{-1, -1, 0o644}))
 	files, err := config.ReadFiles(main)
 	must(t, err)
-	daemon := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Server", "murakumo/test")
-		json.NewEncoder(w).Encode(control.Loaded{Files: files})
-	}))
-	daemon.Listener.Close()
-	daemon.Listener, err = net.Listen("unix", socket)
-	must(t, err)
-	daemon.Start()
-	t.Cleanup(daemon.Close)
+	serve(t, socket, func(w http.ResponseWriter) { json.NewEncoder(w).Encode(control.Loaded{Files: files}) })
 	return folder, func() *Agent {
 		a := &Agent{Daemon: control.NewClient(socket), Config: main, LockPath: filepath.Join(top, "lock")}
 		t.Cleanup(a.unlock)
 		return a
 	}
+}
+
+// serve gives the same answer to all requests at a socket.
+func serve(t *testing.T, socket string, answer func(http.ResponseWriter)) {
+	t.Helper()
+	daemon := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Server", "murakumo/test")
+		answer(w)
+	}))
+	daemon.Listener.Close()
+	var err error
+	daemon.Listener, err = net.Listen("unix", socket)
+	must(t, err)
+	daemon.Start()
+	t.Cleanup(daemon.Close)
 }
 
 func must(t *testing.T, err error) {
@@ -86,7 +93,8 @@ func TestSecretsStayOnTheHost(t *testing.T) {
 	}
 	must(t, a.store(plan.Change{}))
 	must(t, a.work.put(a.work.wanted))
-	for _, name := range []string{"web.yml", ".unfinished.json"} {
+	must(t, a.work.put(map[string][]byte{"new.yml": []byte("alias: {name: new, on-activate: /bin/dns --token sesame}\n")}))
+	for _, name := range []string{"web.yml", "new.yml", ".unfinished.json"} {
 		info, err := os.Stat(filepath.Join(folder, name))
 		if must(t, err); info.Mode()&0o007 != 0 {
 			t.Errorf("%s has the mode %v", name, info.Mode())
@@ -110,4 +118,74 @@ func TestMistakes(t *testing.T) {
 	expect("dns.yml", "port: 0\n", "systemd does not run this daemon")
 	must(t, os.WriteFile(filepath.Join(folder, "log.yml"), []byte("log-level: debug\n"), 0o600))
 	expect("web.yml", "alias: web\n", "not reloaded: log-level")
+}
+
+func TestRankChecksKeepTheirSecrets(t *testing.T) {
+	t.Parallel()
+	_, newAgent := newHost(t)
+	trial := tryFile(t, newAgent(), "web.yml", `alias:
+  - name: web
+    vip: 10.0.0.100/24
+    rank: 100
+    rank-checks: [{check: "redis_check 6379, '127.0.0.1', 'sesame'", weight: 10}]
+`)
+	if strings.Contains(trial, "sesame") || !strings.Contains(trial, "check redis_check") {
+		t.Errorf("the trial has the secret, or no check: %s", trial)
+	}
+}
+
+func TestDefine(t *testing.T) {
+	t.Parallel()
+	folder, newAgent := newHost(t)
+	a := newAgent()
+	tryFile(t, a, "web.yml", "alias: web,5\n")
+	must(t, a.store(plan.Change{}))
+	for settled, want := range map[bool]string{false: "alias: web,5\n", true: "alias: web\n"} {
+		f, change, err := a.define(t.Context(), "web", settled)
+		if must(t, err); string(f.Text) != want || (change == nil) != settled {
+			t.Errorf("settled is %v: got %q, %v", settled, f.Text, change)
+		}
+	}
+	must(t, os.WriteFile(filepath.Join(folder, "new.yml"), []byte("alias: {name: new, weight: 5}\n"), 0o600))
+	f, _, err := a.define(t.Context(), "new", true)
+	if must(t, err); f.Base != nil {
+		t.Errorf("the keys of a new file count as not named: its base is %q", f.Base)
+	}
+}
+
+func TestNoSavedTextIsLost(t *testing.T) {
+	t.Parallel()
+	folder, newAgent := newHost(t)
+	texts := map[string]string{"web.yml.save": "alias: web,1\n", "web.yml.save.1": "alias: web,2\n"}
+	for _, name := range []string{"web.yml.save", "web.yml.save.1"} {
+		must(t, os.WriteFile(filepath.Join(folder, "web.yml"), []byte(texts[name]), 0o600))
+		a := newAgent()
+		tryFile(t, a, "web.yml", "alias: web,5\n")
+		must(t, a.store(plan.Change{}))
+		must(t, a.work.put(a.work.wanted))
+		_, err := a.finish()
+		must(t, err)
+	}
+	for name, want := range texts {
+		if got, err := os.ReadFile(filepath.Join(folder, name)); string(got) != want {
+			t.Errorf("%s has %q, %v", name, got, err)
+		}
+	}
+}
+
+// TestFailedRequestRestartsNothing: this host has no unit, so each try to restart its daemon ends with an error about systemd.
+func TestFailedRequestRestartsNothing(t *testing.T) {
+	t.Parallel()
+	_, newAgent := newHost(t)
+	a := newAgent()
+	tryFile(t, a, "web.yml", "alias: web,5\n")
+	socket := filepath.Join(t.TempDir(), "s")
+	a.Daemon = control.NewClient(socket)
+	if err := a.bring(t.Context(), a.work.wanted, false); err == nil || !strings.Contains(err.Error(), "systemd") {
+		t.Errorf("a daemon that is gone is not started: %v", err)
+	}
+	serve(t, socket, func(w http.ResponseWriter) { w.WriteHeader(http.StatusGatewayTimeout) })
+	if err := a.bring(t.Context(), a.work.wanted, false); control.KindOf(err) != control.Unavailable {
+		t.Errorf("want the error of the busy daemon: %v", err)
+	}
 }

@@ -104,6 +104,7 @@ func (w *work) prepare(s state, q plan.Question, t *plan.Trial) error {
 			return err
 		}
 		host := part.Host{Earlier: w.earlier[f.Name], Own: append([]netip.Addr{t.Address}, t.Addresses...), Peers: q.Peers}
+		host.MayDiffer = slices.Concat(slices.Collect(maps.Values(was.MayDiffer))...)
 		w.wanted[f.Name] = part.Fit(f, host)
 		w.keys = slices.Concat(w.keys, part.ContentsOf(f.Text).Keys, part.ContentsOf(host.Earlier).Keys)
 		t.Rewrites = t.Rewrites || !bytes.Equal(w.wanted[f.Name], s.Disk.Parts[f.Name]) || !bytes.Equal(w.wanted[f.Name], s.Loaded.Parts[f.Name])

@@ -151,7 +151,15 @@ func (p *planner) refuseTaking(vip netip.Addr, taker Service) {
 	for _, name := range slices.Sorted(maps.Keys(p.Cluster.Services)) {
 		if name != taker.Name && slices.Contains(p.Cluster.Services[name].Addresses, vip) {
 			p.refuse("the address %v would pass from %s to %s, and both would claim it meanwhile. First apply a file without it, then one that has it in %[3]s. "+
-				"Clients are not served there in between", vip, name, taker.Name)
+				"Clients are not served there in between%[4]s", vip, name, taker.Name, shorterBreak(taker))
 		}
 	}
+}
+
+// shorterBreak returns the steps by hand for a new name, if they are safe for a service.
+func shorterBreak(s Service) string {
+	if s.Exclusive || s.Units != nil {
+		return ""
+	}
+	return ". To rename a service with a shorter break, edit and reload each standby, and the active host last (daemon.md, Reloading)"
 }

@@ -1,32 +1,63 @@
-- name: Copy the package
-  ansible.builtin.copy:
+# It prints nothing if no daemon runs, as before the first run. The shell also has a result without mrkmctl.
+- name: Note what this host lacks before the change
+  ansible.builtin.shell: mrkmctl ready --timeout 0 --json
+  register: murakumo_lacks
+  changed_when: false
+  failed_when: false
+
+- name: Look whether the package is a new one
+  ansible.builtin.copy: &package
     src: "{{ murakumo_package }}"
     dest: "/root/{{ murakumo_package | basename }}"
     mode: "0644"
+  check_mode: true
+  register: murakumo_new_package
+  when: murakumo_package is search('/')
+
+# An upgrade restarts the daemon.
+- name: Wait until the cluster can do without this host, for the upgrade
+  ansible.builtin.command: mrkmctl ready --to-stop --timeout {{ murakumo_timeout }}
+  changed_when: false
+  when: murakumo_new_package is changed and murakumo_lacks.stdout | default('') != ''
+
+- name: Copy the package
+  ansible.builtin.copy: *package
   when: murakumo_package is search('/')
 
 - name: Install the package from the file, with apt
   ansible.builtin.apt:
     deb: "/root/{{ murakumo_package | basename }}"
+  register: murakumo_deb
   when: murakumo_package is search('/.*deb$')
 
 - name: Install the package
   ansible.builtin.package:
     name: "{{ (murakumo_package is search('/')) | ternary('/root/' + (murakumo_package | basename), murakumo_package) }}"
+  register: murakumo_install
   when: murakumo_package is not search('/.*deb$')
 
-# It prints nothing if no daemon runs, as before the first run.
-- name: Note what this host lacks before the change
+- name: Note the lacks of a host whose earlier release could not name them
   ansible.builtin.command: mrkmctl ready --timeout 0 --json
-  register: murakumo_before
+  register: murakumo_later_lacks
   changed_when: false
   failed_when: false
+  when: murakumo_lacks.stdout | default('') == ''
+
+- name: Keep the lacks
+  ansible.builtin.set_fact:
+    murakumo_before: "{{ murakumo_lacks if murakumo_later_lacks is skipped else murakumo_later_lacks }}"
+
+- name: Look for earlier settings
+  ansible.builtin.stat:
+    path: /etc/murakumo.d/cluster.yml
+  register: murakumo_earlier
 
 - name: Write the key
   ansible.builtin.copy:
     content: "{{ murakumo_key }}\n"
     dest: /etc/murakumo.key
     mode: "0600"
+    backup: true
   no_log: true
   register: murakumo_key_file
 
@@ -57,7 +88,9 @@
       changed_when: false
       failed_when: murakumo_after.stdout == '' or (murakumo_awaited | bool and murakumo_new_lacks | bool)
       vars:
-        murakumo_awaited: "{{ murakumo_before.stdout != '' and (murakumo_settings is changed or murakumo_key_file is changed or murakumo_restart is changed) }}"
+        murakumo_awaited: >-
+          {{ murakumo_before.stdout != '' and (murakumo_deb is changed or murakumo_install is changed or
+             murakumo_settings is changed or murakumo_key_file is changed or murakumo_restart is changed) }}
         # By service, because the text of a lack can change.
         murakumo_new_lacks: >-
           {{ (murakumo_after.stdout or '[]') | from_json | selectattr('failed', 'defined') | map(attribute='alias') |
@@ -68,10 +101,21 @@
         murakumo_failure: "{{ ansible_failed_task.name }}: {{ ansible_failed_result.stdout | default('') }} {{ ansible_failed_result.stderr | default(ansible_failed_result.msg) }}"
 
     - name: Go back to the earlier settings
-      when: murakumo_settings.backup_file is defined
+      when: murakumo_settings.backup_file is defined or murakumo_key_file.backup_file is defined or murakumo_is_added | bool
+      vars:
+        murakumo_is_added: "{{ murakumo_before.stdout != '' and not murakumo_earlier.stat.exists }}"
       block:
+        - name: Put the earlier key back
+          ansible.builtin.command: mv {{ murakumo_key_file.backup_file }} /etc/murakumo.key
+          when: murakumo_key_file.backup_file is defined
+        - name: Remove settings that the daemon has run without
+          ansible.builtin.file:
+            path: /etc/murakumo.d/cluster.yml
+            state: absent
+          when: murakumo_is_added | bool
         - name: Put the earlier settings back
           ansible.builtin.command: mv {{ murakumo_settings.backup_file }} /etc/murakumo.d/cluster.yml
+          when: murakumo_settings.backup_file is defined
         - name: Apply the earlier settings
           ansible.builtin.include_tasks: apply.yml
           vars: {murakumo_goes_back: true}
@@ -80,8 +124,8 @@
       ansible.builtin.fail:
         msg: "{{ murakumo_failure }}"
 
-- name: Remove the copy of the earlier settings
+- name: Remove the copies of the earlier files
   ansible.builtin.file:
-    path: "{{ murakumo_settings.backup_file }}"
+    path: "{{ item }}"
     state: absent
-  when: murakumo_settings.backup_file is defined
+  loop: "{{ [murakumo_settings.backup_file | default(''), murakumo_key_file.backup_file | default('')] | select | list }}"
