@@ -75,6 +75,10 @@ func other(t *testing.T, v reflect.Value, tried map[string]bool) []reflect.Value
 		if v.Len() > 0 {
 			all = append(all, v.Slice(0, v.Len()-1))
 		}
+	case reflect.Map:
+		if v.Len() > 0 {
+			all = append(all, reflect.Zero(v.Type()))
+		}
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if !v.Type().Field(i).IsExported() {

@@ -211,7 +211,7 @@ func TestChangingWithFaults(t *testing.T) {
 	second.sh("mrkmctl ready --timeout 1m; test ! -e /etc/murakumo.d/gossip.yml")
 
 	t.Log("another name for the service")
-	first.fails(`EDITOR="sed -i 's/name: web/name: www/'" mrkmctl edit web --yes`, "would pass from web to www", "nothing was changed")
+	first.fails(`EDITOR="sed -i 's/name: web/name: www/'" mrkmctl edit web --yes`, "would pass from web to www", "the active host last", "nothing was changed")
 
 	t.Log("a service is removed")
 	first.sh("echo 'alias: []' >/backup/cache.yml")
