@@ -25,8 +25,11 @@ func (a *Agent) install(ctx context.Context, r Request) error {
 			return fmt.Errorf("its daemon has to restart, and the cluster cannot do without it: %w", err)
 		}
 	}
-	passing := a.passing(ctx)
+	passing, connecting := a.passing(ctx), a.connecting(ctx)
 	if err := a.bring(ctx, w.wanted, false); err != nil {
+		return err
+	}
+	if err := a.stillConnect(ctx, connecting); err != nil {
 		return err
 	}
 	return a.await(ctx, r.Timeout, w.touched, passing)

@@ -30,6 +30,7 @@ type work struct {
 	unloaded map[string][]byte
 	secret   []string // the paths of files with a secret
 	keys     []string // that belong to the files
+	changed  []string // keys
 	touched  []string
 	restarts bool
 	lacks    []control.Step // of the host before the change
@@ -115,7 +116,7 @@ func (w *work) prepare(s state, q plan.Question, t *plan.Trial) error {
 	}
 	changes := config.Diff(now, next)
 	changed := slices.Concat(config.Keys(changes), config.Keys(config.Diff(was, next)))
-	w.keys = append(w.keys, changed...)
+	w.keys, w.changed = append(w.keys, changed...), changed
 	restart, err := w.restartKeys(s, now, next)
 	if err != nil {
 		return err
