@@ -182,6 +182,9 @@ func TestEveryDifference(t *testing.T) {
 		}
 		atStart := len(Diff(WhileRunning(now, &next), &next)) > 0
 		for _, c := range changes {
+			if strings.HasSuffix(c.Key, ".move-when-unreached") && len(changes) > 1 {
+				continue // only its default has changed, with exclusive or the database
+			}
 			top, _, _ := strings.Cut(c.Key, ".")
 			i := slices.IndexFunc(topKeys, func(k key[Config]) bool { return k.name == top })
 			ofDatabase := slices.ContainsFunc(DatabaseKinds, func(kind string) bool { return strings.Contains(c.Key, "."+kind+".") })

@@ -22,7 +22,7 @@ const minTimeout, maxTimeout = 2 * time.Second, 10 * time.Second
 type clientCheck struct {
 	duty     config.Duty
 	timeout  time.Duration
-	checkLag time.Duration // see [config.Config.CheckLag]
+	checkLag time.Duration // how long its check or unit-check may take to find a failure
 	// fingerprint is equal for checks that test the same in the same way, on all hosts.
 	fingerprint string
 	// listeners are those of this host that it tests; see [config.Config.TestedListeners].
@@ -44,7 +44,7 @@ func checksOf(cfg *config.Config) map[string]clientCheck {
 			continue
 		}
 		c := clientCheck{duty: d, timeout: min(max(timeouts[d.Name], minTimeout), maxTimeout), listeners: cfg.TestedListeners(d)}
-		c.checkLag = cfg.CheckLag(d.Name)
+		c.checkLag = max(cfg.CheckLag(d.Name), d.UnitRule.Lag())
 		sum := sha256.Sum256([]byte(c.address().String() + " " + d.ClientCheck.String()))
 		c.fingerprint = fmt.Sprintf("%x", sum[:4])
 		all[d.Name] = c
