@@ -42,7 +42,7 @@ func (p *Pool) Recheck(now time.Time) (isPending bool) {
 		if b.backup != turn || !b.mayReturn(now) {
 			continue
 		}
-		isPending, b.run.wantedAt = true, now
+		isPending, b.run.wantedAt = isPending || !b.run.hangs(now), now
 		if b.run.runningSince.IsZero() {
 			b.run.urge.Set()
 		}
@@ -50,12 +50,16 @@ func (p *Pool) Recheck(now time.Time) (isPending bool) {
 	return isPending
 }
 
-// mayReturn reports whether b lacks only a good check to get clients, and could have one in a moment.
+// mayReturn reports whether b lacks only a good check to get clients, and has not just failed one.
 func (b *Backend) mayReturn(now time.Time) bool {
 	lacksOnlyCheck := b.unhealthy && b.run.urge != nil && b.weight > 0 && !b.self && !b.drained
 	hasJustEnded := now.Sub(b.run.answeredAt) < recheckPause
-	hangs := !b.run.runningSince.IsZero() && now.Sub(b.run.runningSince) >= recheckWait
-	return lacksOnlyCheck && !hasJustEnded && !hangs
+	return lacksOnlyCheck && !hasJustEnded
+}
+
+// hangs reports whether the present check takes too long for clients to wait for it. It can still pass.
+func (r checkRun) hangs(now time.Time) bool {
+	return !r.runningSince.IsZero() && now.Sub(r.runningSince) >= recheckWait
 }
 
 // beginCheck notes that a check of b runs. urge starts the one after it.

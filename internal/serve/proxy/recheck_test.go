@@ -41,6 +41,7 @@ type rechecked struct {
 	*Pool
 	checks [2]atomic.Int64
 	works  [2]atomic.Bool
+	hangs  atomic.Bool // each check of the first one takes longer than clients wait
 }
 
 // newRechecked has two backends. A check of the first one takes 300 ms when it passes.
@@ -51,7 +52,14 @@ func newRechecked(t *testing.T, change func([]Endpoint)) *rechecked {
 	cfg := config.Proxy{Name: "db", Check: new(expr.Script), CheckInterval: time.Hour, CheckTimeout: time.Minute}
 	s := newService(cfg, Options{Log: new(logtest.Log).Logger(), Probe: func(_ *expr.Script, at netip.AddrPort) func(context.Context) error {
 		i := slices.IndexFunc(backends, func(e Endpoint) bool { return e.Addr == at })
-		return func(context.Context) error {
+		return func(ctx context.Context) error {
+			if i == 0 && r.hangs.Load() {
+				select {
+				case <-time.After(recheckWait * 3 / 2):
+				case <-ctx.Done():
+					return ctx.Err()
+				}
+			}
 			if r.checks[i].Add(1); !r.works[i].Load() {
 				return errors.New("refused")
 			}
@@ -109,6 +117,26 @@ func TestRecheckKeepsWritesFromBackup(t *testing.T) {
 			r := newRechecked(t, func(all []Endpoint) { all[1].Backup = 2 })
 			r.works[0].Store(mainWorks)
 			r.works[1].Store(true)
+			if got := r.clients(); (got[0] > 0) != mainWorks || (got[1] > 0) == mainWorks {
+				t.Errorf("the main backend works: %v; the backends have got %v clients", mainWorks, got)
+			}
+		})
+	}
+}
+
+// TestHangingCheckKeepsItsTurn: no client waits for it, and the backup gets clients only if it fails.
+func TestHangingCheckKeepsItsTurn(t *testing.T) {
+	for _, mainWorks := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRechecked(t, func(all []Endpoint) { all[1].Backup = 2 })
+			r.hangs.Store(true)
+			r.works[0].Store(mainWorks)
+			r.works[1].Store(true)
+			r.Recheck(time.Now())
+			time.Sleep(recheckWait)
+			if r.Recheck(time.Now()) {
+				t.Error("a client waits, although the check of the main backend hangs")
+			}
 			if got := r.clients(); (got[0] > 0) != mainWorks || (got[1] > 0) == mainWorks {
 				t.Errorf("the main backend works: %v; the backends have got %v clients", mainWorks, got)
 			}
