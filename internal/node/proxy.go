@@ -69,6 +69,7 @@ func (n *Node) listeners() (all []doctor.Listener) {
 				Address: b.Addr, Name: b.Name, Backup: b.Backup, Status: b.Status, Error: b.Why, Open: b.Active,
 				Ready: isUp(b) && b.PassesCheck() && b.Weight > 0, PassedAgo: secondsSince(b.PassedAt), FailingFor: secondsSince(b.FailingSince),
 				Weightless: b.Weight == 0, AwaitsCheck: b.AwaitsCheck, Unverified: b.IsUnverified(), OtherRole: b.HasOtherRole(),
+				Declines: b.Declines, DeclinedAgo: secondsSince(b.DeclinedAt),
 			})
 		}
 		all = append(all, l)

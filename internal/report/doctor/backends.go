@@ -191,6 +191,7 @@ func (a Assessment) whyUnused(l placed, all []placed, self Self) string {
 		case b.isReady(), b.OtherRole, a.waitsAsStandby(l):
 		case b.AwaitsCheck:
 			return fmt.Sprintf("has not checked the backend %v yet", b.Address)
+		case b.Declines && slices.ContainsFunc(rest, Backend.isReady) && !a.shouldReturn(self.DrainedAt, b, l, all):
 		case isRefusal || !failsEverywhere && !a.failedBefore(self.DrainedAt, b, all):
 			return fmt.Sprintf("does not count on the backend %v: %s", b.Address, cmp.Or(b.Error, "its latest check has failed"))
 		}
@@ -227,6 +228,26 @@ func (a Assessment) failedBefore(drainedAt time.Time, b Backend, all []placed) b
 		return seen.Address == b.Address && seen.FailingFor > a.now.Sub(drainedAt).Seconds()
 	}
 	return !drainedAt.IsZero() && slices.ContainsFunc(all, func(l placed) bool { return slices.ContainsFunc(l.Backends, isOlder) })
+}
+
+// shouldReturn reports whether a backend that declines its check has passed it on any host, and no other one has
+// taken its place since a drain. Without that proof, it may be a replica behind a check for the primary.
+func (a Assessment) shouldReturn(drainedAt time.Time, b Backend, l placed, all []placed) bool {
+	if drainedAt.IsZero() {
+		return false
+	}
+	hasPassed := func(seen Backend) bool { return seen.Address == b.Address && seen.PassedAgo > 0 }
+	isSuccessor := func(other Backend) bool {
+		return other.isReady() && other.DeclinedAgo > 0 && other.DeclinedAgo < a.now.Sub(drainedAt).Seconds()
+	}
+	var own, others []Backend
+	for _, twin := range all {
+		if twin.Name == l.Name {
+			here, elsewhere := twin.split(a.Own())
+			own, others = append(own, here...), append(others, elsewhere...)
+		}
+	}
+	return slices.ContainsFunc(own, hasPassed) && !slices.ContainsFunc(others, isSuccessor)
 }
 
 // whyIdle returns why a listener of the host that looks serves nobody, or "" if it does, or the fault is elsewhere.

@@ -134,3 +134,32 @@ func TestFixedBackends(t *testing.T) {
 		}
 	}
 }
+
+// TestBackendThatDeclines: the backend on db-2, the host that looks, answers 503 to the listener on web-2. It may be a replica.
+func TestBackendThatDeclines(t *testing.T) {
+	for name, c := range map[string]struct {
+		wasDrained                  bool // a minute ago
+		passedAgo, otherDeclinedAgo float64
+		isReady                     bool
+	}{
+		"it was never drained":                  {false, 40, 0, true},
+		"it passed at the drain":                {true, 40, 0, false},
+		"the listener has started since":        {true, 0, 0, true},
+		"the other one has taken its place":     {true, 40, 35, true},
+		"the other one was back for this drain": {true, 40, 90, false},
+	} {
+		s := newStory(t)
+		s.Services = nil
+		s.host("web-2").Facts.Listeners = []Listener{{Name: "front", Backends: []Backend{
+			{Address: netip.AddrPortFrom(s.host("db-2").Address, 80), Error: "status 503", Declines: true, FailingFor: 35, PassedAgo: c.passedAgo},
+			{Address: netip.AddrPortFrom(s.host("db-1").Address, 80), Status: "up", DeclinedAgo: c.otherDeclinedAgo},
+		}}}
+		var self Self
+		if c.wasDrained {
+			self.DrainedAt = s.Now.Add(-time.Minute)
+		}
+		if lacks := Assess(s.Cluster).Lacks(self); (lacks == nil) != c.isReady {
+			t.Errorf("%s: it lacks %v", name, lacks)
+		}
+	}
+}

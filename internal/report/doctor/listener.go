@@ -54,6 +54,10 @@ type Backend struct {
 	Unverified bool `json:"unverified,omitempty"`
 	// OtherRole reports that its check has found a replica in place of a primary, or the reverse.
 	OtherRole bool `json:"other_role,omitempty"`
+	// Declines reports that its latest check has got another answer than it expects, such as a status 503.
+	// DeclinedAgo is the age of the latest such check, in seconds; 0: there was none.
+	Declines    bool    `json:"declines,omitempty"`
+	DeclinedAgo float64 `json:"declined_ago,omitempty"`
 }
 
 // isAt reports whether the listener gets the clients of another one, whose address is a virtual IP.

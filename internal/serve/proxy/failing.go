@@ -21,8 +21,16 @@ func (p *Pool) NoteCheck(b *Backend, began time.Time, err error) {
 	} else if err == nil {
 		b.passedAt = began
 	}
+	if b.declines = isDecline(err); b.declines {
+		b.declinedAt = began
+	}
 	b.suspect = failed
 	b.forgetIfRecovered()
+}
+
+// isDecline reports whether a check has got another answer than it expects, as that for a primary does from a replica.
+func isDecline(err error) bool {
+	return checkMayBeWrong(err) && !check.CannotRun(err) && !errors.Is(err, check.ErrNotReady)
 }
 
 // PassesCheck reports whether a backend has a check, and the latest result of that is good.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -206,5 +207,20 @@ func TestPassedAt(t *testing.T) {
 	p.NoteCheck(b, good.Add(2*time.Second), check.ErrUnknown)
 	if got := p.State(b).PassedAt; !got.Equal(good) {
 		t.Errorf("passed at %v", got)
+	}
+}
+
+// TestOnlyAnswersDecline: gates do not wait for a backend that declines, unless it should pass.
+func TestOnlyAnswersDecline(t *testing.T) {
+	status := errors.New("status 503")
+	for _, result := range []error{status, nil, syscall.ECONNREFUSED, context.DeadlineExceeded, check.ErrNotReady, check.ErrFull} {
+		p, began := NewPool(config.RoundRobin), time.Now()
+		p.Update(endpoints(1))
+		b := p.Backends()[0]
+		p.NoteCheck(b, began, status)
+		p.NoteCheck(b, began, result)
+		if s := p.State(b); s.Declines != (result == status) || !s.DeclinedAt.Equal(began) {
+			t.Errorf("after %v, it declines: %t, last at %v", result, s.Declines, s.DeclinedAt)
+		}
 	}
 }

@@ -75,6 +75,8 @@ type Backend struct {
 	fullChecks      int           // how many checks have set it since then
 	suspect         bool          // its latest check has failed
 	passedAt        time.Time     // see [State]
+	declines        bool          // see [State]
+	declinedAt      time.Time     // see [State]
 	failingSince    time.Time     // see [State]
 	onlyUnconnected bool          // each failure since then got no connection to the backend
 	checks          window.Window // see checksAlternate
@@ -463,6 +465,9 @@ type State struct {
 	FailingSince time.Time
 	// PassedAt is when the latest check began that has passed, or zero.
 	PassedAt time.Time
+	// Declines reports that its latest check has got another answer than it expects. DeclinedAt is when the latest such check began, or zero.
+	Declines   bool
+	DeclinedAt time.Time
 	// FullSince is since when it gets clients although its checks find no room there, or zero.
 	FullSince time.Time
 
@@ -481,6 +486,7 @@ func (p *Pool) State(b *Backend) State {
 
 func (p *Pool) state(b *Backend) State {
 	s := State{Name: b.name, Weight: b.weight, Backup: b.backup > 0, Eligible: b.eligible, Checked: b.checked, Proven: b.proven, Status: "up", FailingSince: b.failingSince, PassedAt: b.passedAt, OnTrial: b.isOnTrial()}
+	s.Declines, s.DeclinedAt = b.declines, b.declinedAt
 	s.awaitedSince, s.AwaitsCheck = b.awaitedSince(), b.checked && !b.run.hasResult
 	if errors.Is(b.full, check.ErrUnverified) {
 		s.unverified = b.full
