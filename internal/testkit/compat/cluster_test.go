@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -328,8 +330,45 @@ func (w *world) change() {
 	w.until("GET", "/v1/records", "", `"owner":"127.0.9.2"[^}]*"name":"db"[^}]*"state":"active"`)
 	w.request("GET", "/v1/records?phrase=db", "")
 	w.request("POST", "/v1/orders", `{"action": "undrain", "alias": "db"}`)
+	w.awaitCalm("db")
 	w.command("--move", "db", "server-1")
 	w.until("GET", "/v1/records", "", `"owner":"127.0.9.1"[^}]*"name":"db"[^}]*"state":"active"`)
+	w.until("GET", "/v1/incidents", "", `"code":"moved"`)
+}
+
+// foldedWithin is for how long after an outage the history can take a command for a part of it, without a reason of its own.
+const foldedWithin = 5 * time.Second
+
+// awaitCalm waits until the next command for a service makes an incident of its own.
+func (w *world) awaitCalm(alias string) {
+	w.t.Helper()
+	if err := needs.Poll(func() error {
+		var history struct {
+			Until     time.Time
+			Incidents []struct {
+				Aliases []string
+				End     time.Time
+				Out     float64
+				Unsure  bool
+			}
+		}
+		_, text, err := w.send("GET", "/v1/incidents?alias="+alias, "")
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal([]byte(text), &history); err != nil {
+			return err
+		}
+		for _, in := range history.Incidents {
+			isOutage := slices.Contains(in.Aliases, alias) && (in.Out > 0 || in.Unsure)
+			if isOutage && (in.End.IsZero() || history.Until.Sub(in.End) <= foldedWithin) {
+				return fmt.Errorf("%s has just been down: %s", alias, text)
+			}
+		}
+		return nil
+	}); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 // restart restarts a standby as an upgrade does, and then moves a duty to it: no other hook runs there.
