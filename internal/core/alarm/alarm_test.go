@@ -151,7 +151,7 @@ func TestOutbox(t *testing.T) {
 		}
 		var got []string
 		for second := range 100 {
-			for destination := range o.Due(Board{"a": c.alarm}, []string{"mail", "hook"}, c.turn, at(second)) {
+			for destination := range o.Due(Board{"a": c.alarm}, map[string]int{"mail": c.turn, "hook": c.turn}, at(second)) {
 				got = append(got, fmt.Sprint(destination, " ", second))
 			}
 		}

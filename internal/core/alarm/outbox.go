@@ -46,12 +46,12 @@ func (o *Outbox) Authored(a Alarm) {
 }
 
 // Due returns for each destination the alarms whose latest messages this host queues now. It returns
-// each once. Other hosts than the author wait for their [Turn]: by then a destination lacks the
-// message only if the author has died, cannot reach that destination, or does not have it.
-func (o *Outbox) Due(board Board, destinations []string, turn int, now time.Time) map[string][]Alarm {
+// each once. Other hosts than the author wait for their turn, which turns has for each destination: by then
+// that lacks the message only if the author has died, cannot reach it, or does not have it.
+func (o *Outbox) Due(board Board, turns map[string]int, now time.Time) map[string][]Alarm {
 	due, owed := map[string][]Alarm{}, map[delivery]debt{}
 	for _, a := range board.List() {
-		for _, destination := range destinations {
+		for destination, turn := range turns {
 			if !a.isRecent(now) || board.HasReached(a, destination) {
 				continue
 			}
@@ -79,6 +79,16 @@ func (d debt) wait(a Alarm, turn int) time.Duration {
 		return spreadAfter
 	}
 	return 0
+}
+
+// Waiting returns the destinations for which this host waits for its turn, once for each message.
+func (o *Outbox) Waiting() (destinations []string) {
+	for key, d := range o.owed {
+		if !d.isQueued {
+			destinations = append(destinations, key.destination)
+		}
+	}
+	return destinations
 }
 
 // IsEmpty reports whether all destinations have all messages.

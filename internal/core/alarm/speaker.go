@@ -17,6 +17,8 @@ type Voice struct {
 	Host netip.Addr
 	// Unknown are the topics whose state it does not know.
 	Unknown []Topic
+	// Destinations are the marks of those that it has.
+	Destinations []string
 }
 
 // Speaks reports whether a host begins and ends the alarms of a topic whose state it knows. Of the
@@ -33,6 +35,11 @@ func Turn(own netip.Addr, others []Voice) (before int) {
 		}
 	}
 	return before
+}
+
+// Having returns the voices that have a destination.
+func Having(destination string, voices []Voice) []Voice {
+	return slices.DeleteFunc(slices.Clone(voices), func(v Voice) bool { return !slices.Contains(v.Destinations, destination) })
 }
 
 // IsMinority reports whether the own host misses more hosts than it hears, itself included. Those can serve clients without it.

@@ -34,10 +34,6 @@ const (
 	speaksAfter = 15 * time.Second
 	// meetsWithin is for how long after its start a daemon expects that an unmet host serves.
 	meetsWithin = 2 * time.Minute
-	// voiceLasts is for how long a voice counts without a reply. A lost packet must not make a second speaker.
-	voiceLasts = 4 * time.Second
-	// boardsAtOnce is how many hosts are asked at a time.
-	boardsAtOnce = 8
 	// pastBefore is how far the history of an alarm reaches back before anybody noticed the outage.
 	pastBefore = 24 * time.Hour
 )
@@ -56,6 +52,8 @@ type alarmsReply struct {
 	IsVoice bool          `json:"is_voice,omitempty"`
 	Unknown []alarm.Topic `json:"unknown,omitempty"`
 	Alarms  []alarm.Alarm `json:"alarms,omitempty"`
+	// Destinations are the marks of those that the host has.
+	Destinations []string `json:"destinations,omitempty"`
 }
 
 // Alarms is the part of a node that tells people of outages.
@@ -73,11 +71,6 @@ type Alarms struct {
 	voices map[netip.Addr]heardVoice
 
 	outbox alarm.Outbox // only Run uses it
-}
-
-type heardVoice struct {
-	alarm.Voice
-	at time.Time
 }
 
 // NewAlarms returns the part, and sets the handler of its request.
@@ -126,7 +119,7 @@ func (x *Alarms) handle(_ context.Context, _ netip.Addr, args alarmsArgs) *alarm
 	if args.HasNews {
 		x.Prompt()
 	}
-	reply := &alarmsReply{Now: time.Now(), IsVoice: x.isVoice()}
+	reply := &alarmsReply{Now: time.Now(), IsVoice: x.isVoice(), Destinations: x.notices.Destinations()}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	reply.Unknown, reply.Alarms = x.watch.Unknown(), x.board.List()
@@ -162,17 +155,20 @@ func (x *Alarms) round(ctx context.Context) time.Duration {
 		x.notices.ReleaseMails(func(string) notify.Outlook { return notify.Works })
 		return 0
 	}
-	turn := x.fetchBoards(ctx, args)
-	isJudge := destinations != nil && turn < alarm.Judges
+	voices, place := x.fetchBoards(ctx, args)
+	isJudge := destinations != nil && x.turn(voices, place) < alarm.Judges
 	if isJudge {
-		x.judge(ctx)
+		x.judge(ctx, voices)
 	} else {
 		x.forgetLooks()
 	}
 
-	board := x.copyOfBoard()
+	board, turns := x.copyOfBoard(), map[string]int{}
+	for _, destination := range destinations {
+		turns[destination] = x.turn(alarm.Having(destination, voices), place)
+	}
 	x.notices.Withdraw(board.HasReached)
-	for destination, alarms := range x.outbox.Due(board, destinations, turn, time.Now()) {
+	for destination, alarms := range x.outbox.Due(board, turns, time.Now()) {
 		x.notices.Tell(destination, alarms)
 	}
 	open := board.Open()
@@ -225,56 +221,9 @@ func (c *Commands) ownDowns() map[alarm.Topic]bool {
 	return all
 }
 
-// fetchBoards merges the boards of other hosts, and returns the turn of this host. A judge asks all
-// hosts. Any other host stops when it has asked the judges, and takes its place among all hosts as its turn.
-func (x *Alarms) fetchBoards(ctx context.Context, args alarmsArgs) (turn int) {
-	self := x.c.View().Self()
-	hosts := slices.DeleteFunc(answering(x.c.nodes(roster.Service{})), func(h netip.Addr) bool { return h == self })
-	place, _ := slices.BinarySearchFunc(hosts, self, netip.Addr.Compare)
-	for some := range slices.Chunk(hosts, boardsAtOnce) {
-		asking, cancel := context.WithTimeout(ctx, 2*factsTimeout)
-		askInTurns(asking, some, func(host netip.Addr) { x.fetchBoard(asking, host, args) })
-		cancel()
-		voices := x.otherVoices()
-		if turn = alarm.Turn(self, voices); turn >= alarm.Judges || len(voices) >= alarm.Judges && !x.hasDestination() {
-			return place
-		}
-	}
-	if !x.isVoice() { // when all hosts start, not all of them may judge
-		return place
-	}
-	return turn
-}
-
-func (x *Alarms) fetchBoard(ctx context.Context, host netip.Addr, args alarmsArgs) {
-	begin := time.Now()
-	reply, _, err := alarmsRequest.Reach(ctx, x.c.Peers, host, args)
-	if err != nil || reply == nil {
-		return
-	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.board.Merge(reply.Alarms, -ahead(reply.Now, begin), time.Now())
-	x.save()
-	if delete(x.voices, host); reply.IsVoice {
-		x.voices[host] = heardVoice{alarm.Voice{Host: host, Unknown: reply.Unknown}, time.Now()}
-	}
-}
-
-func (x *Alarms) otherVoices() (all []alarm.Voice) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, v := range x.voices {
-		if time.Since(v.at) < voiceLasts {
-			all = append(all, v.Voice)
-		}
-	}
-	return all
-}
-
 // judge looks at the cluster, and begins and ends the alarms for which this host speaks.
-func (x *Alarms) judge(ctx context.Context) {
-	voices, isVoice := x.otherVoices(), x.isVoice()
+func (x *Alarms) judge(ctx context.Context, voices []alarm.Voice) {
+	isVoice := x.isVoice()
 	present := x.c.Assess(ctx)
 	look := lookOf(present, time.Since(x.started) < meetsWithin, time.Now())
 	x.mu.Lock()

@@ -231,6 +231,39 @@ func TestBystanderSpeaks(t *testing.T) {
 	})
 }
 
+// Only one host has the webhook. While the outage lasts, the others do not ask each other.
+func TestLongOutageIsQuiet(t *testing.T) {
+	onlyLast := func(c *sim.Cluster) {
+		for _, h := range c.Hosts[:3] {
+			h.Edit(withoutPager)
+		}
+	}
+	withPager(t, 4, onlyLast, func(t *testing.T, c *sim.Cluster, p *pager) {
+		onAll(c, (*sim.Host).Break)
+		c.Within(paged, "down", p.has("down"))
+		c.Within(3*time.Minute, "quiet", func() string {
+			askers := c.Hosts[0].Core().Peers.Heard(time.Now().Add(-paged))
+			return unless(slices.Equal(askers, []netip.Addr{c.Hosts[3].Addr}), "the first host is asked by %v", askers)
+		})
+		onAll(c, (*sim.Host).Mend)
+		c.Within(2*paged, "up", p.has("down", "up"))
+	})
+}
+
+// The last two of many hosts have another webhook than the speaker. It gets each notice soon, and once.
+func TestDestinationOfLateHosts(t *testing.T) {
+	second := newPager(t)
+	withPager(t, 11, func(c *sim.Cluster) { second.configure(c.Hosts[9:]...) }, func(t *testing.T, c *sim.Cluster, p *pager) {
+		onAll(c, (*sim.Host).Break)
+		c.Within(2*paged, "down", second.has("down"))
+		c.Holds(15*time.Second, "one notice", second.has("down"))
+		onAll(c, (*sim.Host).Mend)
+		c.Within(2*paged, "up", second.has("down", "up"))
+		c.Holds(15*time.Second, "no more", second.has("down", "up"))
+		c.Within(paged, "the webhook of the speaker", p.has("down", "up"))
+	})
+}
+
 func TestFailoversAreNoOutages(t *testing.T) {
 	withPager(t, 3, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster, p *pager) {
 		if _, err := move(t, c, c.Hosts[1]); err != nil {
