@@ -26,6 +26,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe, insp
 		HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound, FoundElsewhere: c.tester.Found,
 		Inspector: inspector, Move: c.Commands.MoveUnreached,
 		StartsUnits: c.duties.StartsUnits, NoteReached: c.duties.NoteReached, NoteRoundOver: c.duties.NoteRoundOver,
+		PassedElsewhere: c.tester.Passed, NoteSharedFault: c.duties.NoteSharedFault,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
 	c.Commands.ProvenChecks = c.observer.Proven

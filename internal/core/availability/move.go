@@ -14,13 +14,18 @@ import (
 // This file decides whether a service moves because clients do not reach its active host, and to which standbys.
 //
 // No host counts the moves. Each one that the service has left publishes [catalog.Candidate.Tried] for an hour, also after a
-// restart. In that time it neither gets the service this way nor gives it up. So n hosts move it at most n-1 times an hour.
+// restart. In that time it does not get the service this way, so these moves cannot circle. If the service returns in another way,
+// as by a failover, the host gives it up again only while no test has passed there: that undoes a return which has failed.
 
 // RoundLasts is how long [catalog.Candidate.Tried] holds.
 const RoundLasts = time.Hour
 
 // How long a host keeps a service that no test has reached there yet: behind a firewall, and if its server may still be starting.
 const firewallGrace, startGrace = 5 * time.Second, 30 * time.Second
+
+// ShowsSharedFault reports whether the hosts that an outage has left were not its cause. failedFor is how long tests had
+// failed at the host at which it has ended. A short time can be the start of its server.
+func ShowsSharedFault(failedFor time.Duration) bool { return failedFor >= startGrace }
 
 // Tenure is what the active host knows besides the tests.
 type Tenure struct {
@@ -68,10 +73,12 @@ func (c ClientCheck) PlanMove(s roster.Service, t Tenure, now time.Time) Move {
 		return Move{}
 	case isRoundOver && !t.WasReached:
 		return Move{Stays: problem.MovingDidNotHelp.With(problem.None{}), IsRoundOver: true}
-	case isRoundOver, has(func(n roster.Candidate) bool { return n.Tried && n.Own }):
+	case isRoundOver, t.WasReached && has(func(n roster.Candidate) bool { return n.Tried && n.Own }):
 		return stays("it has had its round of moves for this hour")
 	case len(targets) == 0:
 		return stays("no standby is ready")
+	case len(tests) == 1 && !c.Active.Ignores && c.Active.Failures < ConfirmingFailures: // clients can be rare
+		return stays("only one host tests it, and that one may be cut off itself")
 	}
 	return Move{Targets: targets}
 }

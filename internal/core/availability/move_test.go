@@ -59,14 +59,20 @@ func TestPlanMove(t *testing.T) {
 		change func(*moveStory)
 		want   string // the targets, or a part of why it stays
 	}{
-		"a firewall":                   {func(*moveStory) {}, "[::2 ::3]"},
-		"switched off":                 {func(s *moveStory) { s.MayMove = false }, "is off"},
-		"follow":                       {func(s *moveStory) { s.hosts[1].Follows = true }, "another tool"},
-		"one host is frozen":           {func(s *moveStory) { s.hosts[2].Frozen = true }, "frozen"},
-		"paused":                       {func(s *moveStory) { s.hosts[0].Paused = true }, "paused"},
-		"the check has never passed":   {func(s *moveStory) { s.Tests = []Test{{Failures: 99}}; s.Active.Quiet = time.Hour }, "[]"},
-		"only the testers know":        {func(s *moveStory) { s.Active.Ignores = false }, "[]"},
-		"nothing arrives for long":     {func(s *moveStory) { s.Active = Witness{Passes: true, Quiet: quietFor} }, "[::2 ::3]"},
+		"a firewall":                 {func(*moveStory) {}, "[::2 ::3]"},
+		"switched off":               {func(s *moveStory) { s.MayMove = false }, "is off"},
+		"follow":                     {func(s *moveStory) { s.hosts[1].Follows = true }, "another tool"},
+		"one host is frozen":         {func(s *moveStory) { s.hosts[2].Frozen = true }, "frozen"},
+		"paused":                     {func(s *moveStory) { s.hosts[0].Paused = true }, "paused"},
+		"the check has never passed": {func(s *moveStory) { s.Tests = []Test{{Failures: 99}}; s.Active.Quiet = time.Hour }, "[]"},
+		"only the testers know":      {func(s *moveStory) { s.Active.Ignores = false }, "[]"},
+		"nothing arrives for long":   {func(s *moveStory) { s.Active = Witness{Passes: true, Quiet: quietFor} }, "[::2 ::3]"},
+		"a pair behind a firewall":   {func(s *moveStory) { s.Tests = s.Tests[:1] }, "[::2 ::3]"},
+		"a pair whose server fails":  {func(s *moveStory) { s.Tests, s.Active = s.Tests[:1], serverFails }, "[::2 ::3]"},
+		"a pair at a quiet time": {func(s *moveStory) {
+			s.Tests, s.Active = s.Tests[:1], Witness{Passes: true, Quiet: time.Hour}
+		}, "may be cut off itself"},
+		"a return that has failed":     {func(s *moveStory) { s.hosts[0].Tried, s.WasReached = true, false }, "[::2 ::3]"},
 		"a few wrong answers":          {func(s *moveStory) { s.Tests[0].Answered = true }, "[]"},
 		"the server fails":             {func(s *moveStory) { s.Active = serverFails }, "[::2 ::3]"},
 		"the health check goes first":  {func(s *moveStory) { s.Active, s.CheckLag = serverFails, time.Minute }, "[]"},

@@ -70,7 +70,7 @@ var (
 		Code: "left-unreached", Kind: KindService, Severity: Warning, Effect: Doubts, Journaled: true, Explains: []Code{FailedWhileActive.Code},
 		Title: "{alias} has left {host}, because clients did not reach it there", Reason: "{detail}",
 		Remedy: "Nothing tests a standby from outside, so {host} goes last now. Look at its firewall, and at the address at which the service listens. " +
-			"When that is repaired, or was not the cause, move {alias} there, or run there: systemctl reload murakumo",
+			"When that is repaired, or was not the cause, run there: systemctl reload murakumo",
 	})
 	// ClosedAtVIP proves no outage: a rule of the kernel can redirect the port, or it can be that of an agent.
 	ClosedAtVIP = Define[LocalPort](Row{

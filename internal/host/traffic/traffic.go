@@ -28,9 +28,22 @@ const (
 // Service is what to watch.
 type Service struct {
 	Addresses []netip.Addr
-	Ports     []uint16 // nil: all
+	// Ports are those that are tested; nil: any can be. Only they show Asked and Accepted.
+	Ports []uint16
+	// Unrelated are ports that say nothing about the service, unless they are tested.
+	Unrelated []uint16
 	Testers   []netip.Addr
 }
+
+// firstEphemeral begins the ports from which Linux opens connections. One of these can have the address of a service as its source.
+const firstEphemeral = 32768
+
+// HasClientsAt reports whether an answer from a port counts as Served.
+func (s Service) HasClientsAt(port uint16) bool {
+	return s.isTested(port) || port < firstEphemeral && !slices.Contains(s.Unrelated, port)
+}
+
+func (s Service) isTested(port uint16) bool { return s.Ports == nil || slices.Contains(s.Ports, port) }
 
 // Watch passes signs until a client is served, or ctx is done. Ending there keeps it cheap on a busy host. It needs CAP_NET_RAW.
 func Watch(ctx context.Context, s Service, see func(Sign)) error {
@@ -69,18 +82,31 @@ type reader struct {
 	flows map[flow]uint32
 }
 
-// read returns the sign of a packet, or 0. A kernel accepts connections for a server that hangs, and repeats old data to
-// clients that are shut out. So only data that follow new data of the client count, or an orderly end after them.
+// read returns the sign of a packet, or 0.
 func (r *reader) read(data []byte) Sign {
 	p, ok := parse(data)
+	arrives, leaves := slices.Contains(r.Addresses, p.to.Addr()), slices.Contains(r.Addresses, p.from.Addr())
 	switch {
-	case !ok, slices.Contains(r.Addresses, p.from.Addr()) && slices.Contains(r.Addresses, p.to.Addr()):
-		return 0
-	case r.isServer(p.to) && (p.isUDP || p.flags&(syn|ack) == syn):
+	case !ok, arrives == leaves:
+	case arrives && r.isQuestion(p):
 		return Asked
-	case !r.isServer(p.from), p.flags&rst != 0:
-		return 0
+	case leaves && r.HasClientsAt(p.from.Port()) && p.flags&rst == 0:
+		if sign := r.readAnswer(p); sign == Served || r.isTested(p.from.Port()) {
+			return sign
+		}
 	}
+	return 0
+}
+
+// isQuestion reports whether a packet that arrives asks for what is tested. If no port is known, only those of testers do.
+func (s Service) isQuestion(p packet) bool {
+	isFirst := p.isUDP || p.flags&(syn|ack) == syn
+	return isFirst && (slices.Contains(s.Ports, p.to.Port()) || s.Ports == nil && slices.Contains(s.Testers, p.from.Addr()))
+}
+
+// readAnswer returns the sign of a packet that leaves, or 0. A kernel accepts connections for a server that hangs, and repeats
+// old data to clients that are shut out. So only data that follow new data of the client count, or an orderly end after them.
+func (r *reader) readAnswer(p packet) Sign {
 	isClient := !slices.Contains(r.Testers, p.to.Addr())
 	f := flow{p.from, p.to}
 	first, isKnown := r.flows[f]
@@ -107,38 +133,20 @@ func (r *reader) remember(f flow, acknowledged uint32) {
 	r.flows[f] = acknowledged
 }
 
-func (s Service) isServer(at netip.AddrPort) bool {
-	return slices.Contains(s.Addresses, at.Addr()) && (s.Ports == nil || slices.Contains(s.Ports, at.Port()))
-}
-
-// filter lets the kernel drop most other packets: those of other ports or, without ports, of other addresses.
+// filter lets the kernel drop most packets of other addresses.
 func (s Service) filter() (program []unix.SockFilter) {
-	accept := func(load uint16, offset, value uint32) {
-		program = append(program,
-			unix.SockFilter{Code: unix.BPF_LD | load, K: offset},
-			unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: value, Jf: 1},
-			unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: headerRoom})
-	}
-	program = append(program, unix.SockFilter{Code: unix.BPF_LDX | unix.BPF_B | unix.BPF_MSH}) // the length of an IPv4 header
 	// IPv4 comes first: a load beyond the end of a short packet drops it.
-	for _, port := range s.Ports {
-		accept(unix.BPF_H|unix.BPF_IND, 0, uint32(port))
-		accept(unix.BPF_H|unix.BPF_IND, 2, uint32(port))
-	}
-	for _, port := range s.Ports {
-		accept(unix.BPF_H|unix.BPF_ABS, ipv6Header, uint32(port))
-		accept(unix.BPF_H|unix.BPF_ABS, ipv6Header+2, uint32(port))
-	}
-	if s.Ports == nil {
-		for _, a := range slices.SortedFunc(slices.Values(s.Addresses), netip.Addr.Compare) {
-			ends := []uint32{12, 16} // where the last four bytes of source and destination are
-			if a.Is6() {
-				ends = []uint32{20, 36}
-			}
-			bytes := a.As16()
-			for _, offset := range ends {
-				accept(unix.BPF_W|unix.BPF_ABS, offset, binary.BigEndian.Uint32(bytes[12:]))
-			}
+	for _, a := range slices.SortedFunc(slices.Values(s.Addresses), netip.Addr.Compare) {
+		ends := []uint32{12, 16} // where the last four bytes of source and destination are
+		if a.Is6() {
+			ends = []uint32{20, 36}
+		}
+		bytes := a.As16()
+		for _, offset := range ends {
+			program = append(program,
+				unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset},
+				unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: binary.BigEndian.Uint32(bytes[12:]), Jf: 1},
+				unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: headerRoom})
 		}
 	}
 	return append(program, unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K})

@@ -35,19 +35,23 @@ func TestSigns(t *testing.T) {
 		packets [][]byte
 		want    []Sign
 	}{
-		"a client":              {exchange(server, client), []Sign{Asked, Accepted, Served}},
-		"a tester":              {exchange(server, tester), []Sign{Asked, Accepted}},
-		"the own test":          {exchange(server, "10.0.0.100:4000"), nil},
-		"another port":          {exchange("10.0.0.100:22", client), nil},
-		"a refusal":             {[][]byte{segment(client, server, syn, 0, 0), segment(server, client, rst|ack, 1, 0)}, []Sign{Asked}},
-		"a server that hangs":   {[][]byte{segment(server, client, syn|ack, 1, 0), segment(server, client, ack, 9, 0)}, []Sign{Accepted}},
-		"old data are repeated": {[][]byte{segment(server, client, ack, 9, 100), segment(server, client, ack, 9, 100)}, nil},
-		"an open connection":    {[][]byte{segment(server, client, ack, 9, 100), segment(server, client, ack, 18, 100)}, []Sign{Served}},
-		"UDP":                   {[][]byte{datagram}, []Sign{Served}},
-		"pieces":                {[][]byte{nil, datagram[:10], datagram[:24], {0x60}}, nil},
+		"a client":                  {exchange(server, client), []Sign{Asked, Accepted, Served}},
+		"a tester":                  {exchange(server, tester), []Sign{Asked, Accepted}},
+		"the own test":              {exchange(server, "10.0.0.100:4000"), nil},
+		"another port":              {exchange("10.0.0.100:443", client), []Sign{Served}},
+		"a tester at another port":  {exchange("10.0.0.100:443", tester), nil},
+		"an unrelated port":         {exchange("10.0.0.100:22", client), nil},
+		"a connection of this host": {[][]byte{segment("10.0.0.100:40000", client, syn, 0, 0), segment("10.0.0.100:40000", client, ack, 1, 100)}, nil},
+		"a refusal":                 {[][]byte{segment(client, server, syn, 0, 0), segment(server, client, rst|ack, 1, 0)}, []Sign{Asked}},
+		"a server that hangs":       {[][]byte{segment(server, client, syn|ack, 1, 0), segment(server, client, ack, 9, 0)}, []Sign{Accepted}},
+		"old data are repeated":     {[][]byte{segment(server, client, ack, 9, 100), segment(server, client, ack, 9, 100)}, nil},
+		"an open connection":        {[][]byte{segment(server, client, ack, 9, 100), segment(server, client, ack, 18, 100)}, []Sign{Served}},
+		"UDP":                       {[][]byte{datagram}, []Sign{Served}},
+		"pieces":                    {[][]byte{nil, datagram[:10], datagram[:24], {0x60}}, nil},
 	} {
 		r := reader{flows: map[flow]uint32{}, Service: Service{
-			Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.100")}, Ports: []uint16{80}, Testers: []netip.Addr{netip.MustParseAddr("10.0.0.2")},
+			Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.100")}, Ports: []uint16{80}, Unrelated: []uint16{22},
+			Testers: []netip.Addr{netip.MustParseAddr("10.0.0.2")},
 		}}
 		var got []Sign
 		for _, p := range c.packets {
@@ -57,6 +61,16 @@ func TestSigns(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// TestUnknownPorts: a scan of closed ports is no sign of a firewall.
+func TestUnknownPorts(t *testing.T) {
+	r := reader{Service: Service{Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.100")}, Testers: []netip.Addr{netip.MustParseAddr("10.0.0.2")}}}
+	for from, want := range map[string]Sign{"10.0.0.2:4000": Asked, "10.0.0.50:4000": 0} {
+		if got := r.read(segment(from, "10.0.0.100:23", syn, 0, 0)); got != want {
+			t.Errorf("from %s: got %v, want %v", from, got, want)
 		}
 	}
 }

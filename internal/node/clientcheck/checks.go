@@ -27,7 +27,11 @@ type clientCheck struct {
 	fingerprint string
 	// listeners are those of this host that it tests; see [config.Config.TestedListeners].
 	listeners []string
+	// hostPorts are those of SSH and of the daemon itself. Their clients are not those of the service.
+	hostPorts []uint16
 }
+
+const sshPort = 22
 
 // address returns the virtual IP for which 127.0.0.1 stands.
 func (c clientCheck) address() netip.Addr { return c.duty.VIPs[0].Prefix.Addr() }
@@ -45,6 +49,7 @@ func checksOf(cfg *config.Config) map[string]clientCheck {
 		}
 		c := clientCheck{duty: d, timeout: min(max(timeouts[d.Name], minTimeout), maxTimeout), listeners: cfg.TestedListeners(d)}
 		c.checkLag = max(cfg.CheckLag(d.Name), d.UnitRule.Lag())
+		c.hostPorts = []uint16{sshPort, cfg.Gossip.Port, cfg.HTTP.Port(), cfg.Port, cfg.TLS.Port}
 		sum := sha256.Sum256([]byte(c.address().String() + " " + d.ClientCheck.String()))
 		c.fingerprint = fmt.Sprintf("%x", sum[:4])
 		all[d.Name] = c

@@ -84,7 +84,7 @@ func (o *Observer) watchedService(c clientCheck) (s traffic.Service) {
 		s.Addresses = append(s.Addresses, v.Prefix.Addr())
 	}
 	if recall(o.State, c).proven == c.fingerprint && !c.duty.ClientCheck.RunsProgram() {
-		s.Ports = c.duty.ClientCheck.Ports()
+		s.Ports, s.Unrelated = c.duty.ClientCheck.Ports(), c.hostPorts
 	}
 	for _, n := range roster.ServiceOf(o.View(), c.duty.Name, nil).Candidates {
 		s.Testers = append(s.Testers, append([]netip.Addr{n.Address}, n.OwnAddresses...)...)

@@ -36,6 +36,7 @@ func (o *Observer) planMove(c clientCheck, w *watch, now time.Time) {
 	if w.tested.HasSuccess() && w.expected == working {
 		w.wasReached, w.moving = true, moving{}
 		o.NoteReached(alias)
+		delete(o.departures, alias)
 	}
 	w.plan = availability.Move{}
 	i := slices.IndexFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.Unreached.Code })
@@ -75,7 +76,10 @@ func (o *Observer) move(ctx context.Context, running *sync.WaitGroup) {
 			o.outdated.Set()
 			continue
 		}
-		o.moves[alias] = true
+		o.moves[alias], o.departures[alias] = true, time.Now()
+		if w.tested.Active.Ignores { // that is a fault of this host, even if the others have it, too
+			delete(o.departures, alias)
+		}
 		targets, failure := w.plan.Targets, w.failure
 		isDue := func() bool {
 			o.mu.Lock()
@@ -91,4 +95,28 @@ func (o *Observer) move(ctx context.Context, running *sync.WaitGroup) {
 			w.refusal, w.retryAt = err, time.Now().Add(w.pause)
 		})
 	}
+}
+
+// weighDepartures lets this host have its usual place again if the end of an outage shows that it was not the cause. The caller has the lock.
+func (o *Observer) weighDepartures() {
+	for alias, at := range o.departures {
+		failedFor, hasPassed := o.PassedElsewhere(alias, at)
+		if !hasPassed {
+			continue
+		}
+		delete(o.departures, alias)
+		if availability.ShowsSharedFault(failedFor) {
+			o.NoteSharedFault(alias)
+		}
+	}
+}
+
+// Passed reports whether a test of an alias by this host has succeeded after a time, and how long tests had failed at that active host at first.
+func (t *Tester) Passed(alias string, after time.Time) (failedFor time.Duration, hasPassed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.series[alias]; s != nil && s.succeedingSince.After(after) {
+		return s.failedAtFirst, true
+	}
+	return 0, false
 }

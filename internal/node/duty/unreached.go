@@ -51,6 +51,13 @@ func (d *Duties) NoteReached(alias string) {
 	}
 }
 
+// NoteSharedFault takes that this host was not the cause of the outage in which a service has left it.
+func (d *Duties) NoteSharedFault(alias string) {
+	if x := d.single.Get(alias); x != nil {
+		x.endUnreached()
+	}
+}
+
 // NoteOutage takes since when clients do not reach this host. A move is often over before the journal has that state, so the release dates it.
 func (d *Duties) NoteOutage(alias string, since time.Time) {
 	if x := d.single.Get(alias); x != nil {

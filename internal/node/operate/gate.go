@@ -87,7 +87,7 @@ func (c *Commands) awaitGate(
 			objected = time.Now()
 		}
 		passes := len(open) == 0 && (a.HaveAllAnswered() || time.Since(objected) >= gateTime)
-		if passes || time.Since(begin) >= limit {
+		if passes || time.Since(begin) >= limit || ctx.Err() != nil {
 			return open
 		}
 		tell(open)

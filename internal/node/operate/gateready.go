@@ -26,11 +26,18 @@ func (c *Commands) awaitOwnReadiness(ctx context.Context, o control.Order) ([]co
 		return nil, err
 	}
 	drainedAt := c.drainedAt()
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
 	lacks := c.awaitGate(ctx, o.Limit(), func(a doctor.Assessment) (steps []control.Step) {
+		mayEnd := false
 		for _, l := range a.Lacks(c.self(drainedAt)) {
 			if o.Alias == "" || l.Service == o.Alias {
 				steps = append(steps, control.Step{Alias: l.Service, Text: l.Text, Failed: true})
+				mayEnd = mayEnd || !l.NeedsOperator
 			}
+		}
+		if len(steps) > 0 && !mayEnd {
+			giveUp()
 		}
 		return steps
 	}, tellWaiting(ctx))

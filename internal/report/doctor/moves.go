@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 
 // adviseMoves adds that advice to the remedies of services that can move: if the row has TryMove,
 // for a listener of a service that lacks a backend or its port, if the standbys have that, and likewise for a resolver.
+// No remedy advises a move while another one of the service denies it.
 func (x *search) adviseMoves(services []Service) {
 	faults := x.indexFaults(x.found)
 	byName, harmAfter := map[string]roster.Service{}, map[string]problem.Harm{}
@@ -23,6 +25,13 @@ func (x *search) adviseMoves(services []Service) {
 		next, _ := s.Next()
 		byName[s.Name], harmAfter[s.Name] = s.Service, x.harmOn(next, s.Service)
 	}
+	for _, f := range x.found {
+		if problem.MovingDidNotHelp.In(slices.Concat(f.Faults, f.absorbed)) {
+			delete(byName, f.Alias)
+			withdrawMoves(f.Alias, faults)
+		}
+	}
+	var tries []*fault
 	for _, f := range x.found {
 		standbys := moveTargets(byName[f.Alias], f.Host)
 		switch {
@@ -35,10 +44,38 @@ func (x *search) adviseMoves(services []Service) {
 		case len(standbys) == 0:
 		case f.TryMove && harmAfter[f.Alias] != problem.Harmless: // a mere try is not worth a known fault
 		case f.TryMove:
-			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
-			f.Besides = strings.TrimSpace(f.Besides + " " + x.moveBesideFault(f))
+			tries = append(tries, f)
 		}
 	}
+	for _, f := range tries {
+		advises := func(other *fault) bool {
+			return (other.Alias == f.Alias || other.harms(availability.OfService(f.Alias))) && moveInRemedy.MatchString(other.Remedy)
+		}
+		if x.hasFollowed(f) && slices.ContainsFunc(faults.about(f.Alias), advises) {
+			continue // that advice rests on what is known of a standby, so nothing denies it
+		}
+		f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
+		f.Besides = strings.TrimSpace(f.Besides + " " + x.moveBesideFault(f))
+	}
+}
+
+// moveInRemedy matches a remedy from the sentence on that advises a move, or a drain in its place.
+var moveInRemedy = regexp.MustCompile(`[^.]*(mrkmctl (move|drain) |move \{alias\}).*`)
+
+// withdrawMoves removes the moves that rows advise by themselves from the remedies of a service.
+func withdrawMoves(alias string, faults aliasIndex[*fault]) {
+	for _, f := range faults.about(alias) {
+		if f.Alias == alias {
+			f.Remedy = moveInRemedy.ReplaceAllString(f.Remedy, "")
+		}
+	}
+}
+
+const beganElsewhere = "This began on another host, so look first at what the hosts have in common."
+
+// DeniesMove reports whether a finding says that another host will not help.
+func (f Finding) DeniesMove() bool {
+	return problem.MovingDidNotHelp.In(f.Faults) || strings.Contains(f.Remedy, beganElsewhere)
 }
 
 // onlyHarmedService returns the service that a fault harms, or "" unless it harms exactly one.
@@ -138,7 +175,7 @@ func (x *search) moveAdvice(f *fault) string {
 	}
 	switch {
 	case x.hasFollowed(f):
-		return "This began on another host, so look first at what the hosts have in common."
+		return beganElsewhere
 	case x.preempts(f.Host, f.Alias):
 		return doubt + "To try another host, run on {host}: mrkmctl drain {alias}"
 	}

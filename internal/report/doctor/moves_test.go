@@ -214,3 +214,28 @@ func TestMoveAwayFromWrongAddress(t *testing.T) {
 		}
 	}
 }
+
+// TestNoMoveAfterRound: if moving did not help, no other finding of the service advises it.
+func TestNoMoveAfterRound(t *testing.T) {
+	const hasBackend = `facts web-2 {"listeners":[{"name":"front","backends":[{"ready":true,"passed_ago":1}]}]}`
+	for _, fault := range []string{"no-backend listener=front alias=shop", "default-route-lost alias=shop", "misdirected alias=shop"} {
+		for _, isOver := range []bool{false, true} {
+			s := newStory(t)
+			for _, line := range []string{hasBackend, "raise web-1 " + fault, "raise web-1 unreached alias=shop"} {
+				s.read(line)
+			}
+			s.outcome()
+			for _, h := range s.Hosts {
+				for i, p := range h.Facts.Problems {
+					if isOver && p.Code == problem.Unreached.Code {
+						h.Facts.Problems[i].Faults = problem.MovingDidNotHelp.With(problem.None{})
+					}
+				}
+			}
+			all := Assess(s.Cluster).All()
+			if slices.ContainsFunc(all, func(f Finding) bool { return strings.Contains(f.Remedy, "move shop") }) == isOver {
+				t.Errorf("%s, after the round: %v: %+v", fault, isOver, all)
+			}
+		}
+	}
+}

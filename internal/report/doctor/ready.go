@@ -21,6 +21,8 @@ import (
 type Lack struct {
 	Service string `json:"service,omitempty"` // "": it is about the host, or a listener
 	Text    string `json:"text"`
+	// NeedsOperator reports that waiting cannot end it. Text then has the remedy.
+	NeedsOperator bool `json:"-"`
 }
 
 // String returns the lack with its service.
@@ -70,11 +72,28 @@ func (a Assessment) Lacks(self Self) (all []Lack) {
 		return all
 	}
 	for _, s := range a.Services {
-		if why := a.serviceLack(s, self); why != "" {
-			all = append(all, Lack{Service: s.Name, Text: why})
+		why := a.serviceLack(s, self)
+		if why == "" {
+			continue
 		}
+		lack := Lack{Service: s.Name, Text: why}
+		if f, found := a.leftUnreached(s); found {
+			lack.Text, lack.NeedsOperator = f.Text+". "+f.Remedy, true
+		}
+		all = append(all, lack)
 	}
 	return append(all, a.listenerLacks(self)...)
+}
+
+// leftUnreached returns the finding that the host that looks is a standby which clients have not reached.
+func (a Assessment) leftUnreached(s Service) (Finding, bool) {
+	own, _ := s.Candidate(a.Own())
+	for _, f := range slices.Concat(a.findings, a.quiet) {
+		if f.Code == problem.LeftUnreached.Code && f.Alias == s.Name && f.IsOn(own.Address) && !own.HasDuty() {
+			return f, true
+		}
+	}
+	return Finding{}, false
 }
 
 // serviceLack returns why the host that looks neither serves a service nor could take it over, or "".

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
@@ -264,7 +265,7 @@ func (p *present) sayReturn(c roster.Candidate) {
 		p.say("%s has a better priority, but the service moved in a circle: it does not leave %s by itself until %s after its takeover.", better.Label(), c.Label(), circling.Cause.Detail)
 	case n.Preempt > 0:
 		p.say("%s has a better priority: it takes over again after it has been healthy for %s.", better.Label(), spell(seconds(n.Preempt)))
-	case better.Readiness == roster.Ready:
+	case better.Readiness == roster.Ready && !slices.ContainsFunc(p.findings, doctor.Finding.DeniesMove):
 		p.say("No automatic failback to %s (preempt is off on %s). To move it: mrkmctl move %s %s", better.Label(), c.Label(), shell.Word(p.Alias), shell.Word(better.Label()))
 	default:
 		p.say("No automatic failback to %s (preempt is off on %s).", better.Label(), c.Label())
@@ -297,7 +298,7 @@ func (p *present) sayLastOutage(outages []sighting.Outage, told Reason) {
 
 func isBarred(c roster.Candidate) bool { return barredWords(c) != "" }
 
-// barredWords returns the order or the setting that keeps a host from taking the duty back, however healthy it is, or "".
+// barredWords returns the order, the setting or the mark that keeps a host from taking the duty back, however healthy it is, or "".
 func barredWords(c roster.Candidate) string {
 	switch {
 	case c.Drained:
@@ -306,6 +307,10 @@ func barredWords(c roster.Candidate) string {
 		return "it never takes over by itself"
 	case c.Frozen:
 		return "it is frozen"
+	case c.Demoted&catalog.Unreached != 0:
+		return "it goes last, because clients did not reach it"
+	case c.Demoted&catalog.Differs != 0:
+		return "its file differs from that of the active host"
 	}
 	return ""
 }

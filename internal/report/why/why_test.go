@@ -99,7 +99,9 @@ func TestOtherWords(t *testing.T) {
 		want := Review(s.past()).Text()
 		for _, n := range s.Nodes {
 			for i := range n.Journal {
-				if e := &n.Journal[i]; e.Cause.String() != "" && e.Event != journal.Trouble && e.Event != journal.Over && !e.Cause.Is(cause.Superseded) {
+				e := &n.Journal[i]
+				isProblem := e.Event == journal.Trouble || e.Event == journal.Over || e.Cause.Is(cause.Unreached) && e.Event != journal.Inactive
+				if e.Cause.String() != "" && !isProblem && !e.Cause.Is(cause.Superseded) {
 					e.Why = "other words"
 				}
 			}

@@ -22,7 +22,7 @@ func TestOutageFollowsMove(t *testing.T) {
 		wantWords(t, whyText(t, c.Hosts[2]), "To try another host: mrkmctl move")
 		order(t, c.Hosts[0], control.Order{Action: control.Move, Alias: sim.Service, To: c.Hosts[1].Addr.String()})
 		time.Sleep(2 * noticed)
-		wantWords(t, whyText(t, c.Hosts[2]), "This began on another host", "!To try another host")
+		wantWords(t, whyText(t, c.Hosts[2]), "This began on another host", "!mrkmctl move", "!mrkmctl drain")
 		return c.Hosts[1]
 	})
 }

@@ -60,9 +60,10 @@ func (w *World) SetWays(way func(from, holder *Host) Way) {
 
 // Inside is what an active host finds when it looks at its own service. The zero value: it works, and no packet arrives.
 type Inside struct {
-	Fails   bool // its own test
-	Ignores bool // connections arrive, and its firewall drops them
-	Serves  bool // clients that are no testers get answers
+	Fails   bool   // its own test
+	Ignores bool   // connections arrive, and its firewall drops them
+	Serves  bool   // clients that are no testers get answers
+	Port    uint16 // that those clients use; 0: the tested one
 }
 
 // SetInside decides that from now on.
@@ -92,7 +93,7 @@ func (h *Host) testOwnService(_ context.Context, d config.Duty) error {
 }
 
 // watchPackets stands for [traffic.Watch].
-func (h *Host) watchPackets(ctx context.Context, _ traffic.Service, see func(traffic.Sign)) error {
+func (h *Host) watchPackets(ctx context.Context, s traffic.Service, see func(traffic.Sign)) error {
 	for {
 		select {
 		case <-time.After(250 * time.Millisecond):
@@ -100,7 +101,7 @@ func (h *Host) watchPackets(ctx context.Context, _ traffic.Service, see func(tra
 			return ctx.Err()
 		}
 		switch in := h.inside(); {
-		case in.Serves:
+		case in.Serves && (in.Port == 0 || s.HasClientsAt(in.Port)):
 			see(traffic.Served)
 			return nil
 		case in.Ignores:

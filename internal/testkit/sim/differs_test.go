@@ -96,6 +96,7 @@ func TestChangeHostByHost(t *testing.T) {
 		passes(t, master, control.Undrain)
 		time.Sleep(2 * time.Second)
 		c.Holds(30*time.Second, "preempt leads to no host that differs", func() string { return c.Acts(secondary) })
+		wantWords(t, whyText(t, secondary), "has a better priority, but its file differs", "!takes over again", "!To move it")
 		reloadWith(t, master, otherCheck)
 		c.Within(15*time.Second, "preempt leads to it when it agrees", func() string { return c.Acts(master) })
 		return master

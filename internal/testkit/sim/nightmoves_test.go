@@ -39,18 +39,25 @@ func (n *night) inside(h *sim.Host) sim.Inside {
 	}
 }
 
-// judgeMoves fails if the service has left a host twice, or one that has served the client. A repair takes a moment to show.
+// judgeMoves fails if such a move has led to a host that an earlier one has left, or has left one that has served the client.
+// A repair takes a moment to show.
 func (n *night) judgeMoves() {
 	for _, h := range n.candidates {
-		moves := slices.DeleteFunc(h.Journal(), func(e journal.Entry) bool { return e.Event != journal.Inactive || !e.Cause.Is(cause.Unreached) })
-		if len(moves) > 1 {
-			n.t.Errorf("%s: the service wanders: it has left %s %d times", n.title, nameOf(h), len(moves))
-		}
-		for _, e := range moves {
+		for _, e := range unreachedMoves(h) {
+			isEarlier := func(other journal.Entry) bool { return other.Time.Before(e.Time) }
+			for _, to := range n.candidates {
+				if to.Addr == e.Cause.Node && slices.ContainsFunc(unreachedMoves(to), isEarlier) {
+					n.t.Errorf("%s: the service wanders: it has moved from %s back to %s", n.title, nameOf(h), nameOf(to))
+				}
+			}
 			n.t.Logf("%s: moved from %s", n.title, nameOf(h))
 			if n.servedAlways(e.Time.Add(-inexact), e.Time.Add(-100*time.Millisecond)) {
 				n.t.Errorf("%s: at %v, a move from %s has ended the service of the client", n.title, e.Time, nameOf(h))
 			}
 		}
 	}
+}
+
+func unreachedMoves(h *sim.Host) []journal.Entry {
+	return slices.DeleteFunc(h.Journal(), func(e journal.Entry) bool { return e.Event != journal.Inactive || !e.Cause.Is(cause.Unreached) })
 }

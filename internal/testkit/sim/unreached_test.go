@@ -23,6 +23,14 @@ func movesWhenUnreached(c *sim.Cluster) {
 	}
 }
 
+// withPreempt adds preempt to movesWhenUnreached.
+func withPreempt(c *sim.Cluster) {
+	movesWhenUnreached(c)
+	for _, h := range c.Hosts {
+		h.Edit(func(cfg *config.Config) { cfg.Duties[0].Preempt = 2 * time.Second })
+	}
+}
+
 // firewallOn drops the packets of all clients at some hosts, and at no others.
 func firewallOn(c *sim.Cluster, hosts ...*sim.Host) {
 	c.World.SetWays(func(_, holder *sim.Host) sim.Way {
@@ -47,12 +55,6 @@ func reload(t *testing.T, hosts ...*sim.Host) {
 
 // TestUnreachedMoves: clients are served again within 5 s, also in a pair. The host that was left goes last, also after its restart.
 func TestUnreachedMoves(t *testing.T) {
-	withPreempt := func(c *sim.Cluster) {
-		movesWhenUnreached(c)
-		for _, h := range c.Hosts {
-			h.Edit(func(cfg *config.Config) { cfg.Duties[0].Preempt = 2 * time.Second })
-		}
-	}
 	for name, story := range map[string]struct {
 		hosts  int
 		pardon func(*testing.T, *sim.Cluster)
@@ -79,6 +81,8 @@ func TestUnreachedMoves(t *testing.T) {
 				c.Within(2*noticed, "started", acts(c, next))
 				c.Holds(15*time.Second, "preempt does not lead back", acts(c, next))
 				wantTimes(t, c, begin, time.Second, 0, 1)
+				wantWords(t, whyText(t, next), "server-01 has a better priority, but it goes last", "!takes over again", "!To move it")
+				wantWords(t, awaitReady(t, left, time.Minute), "NOT READY", "systemctl reload murakumo", "!waiting")
 
 				firewallOn(c)
 				story.pardon(t, c)
@@ -91,6 +95,8 @@ func TestUnreachedMoves(t *testing.T) {
 	}
 }
 
+var noMoveAdvised = []string{"did not help", "!mrkmctl move", "!mrkmctl drain", "!move " + sim.Service, "!takes over again"}
+
 // TestUnreachedEverywhere: each standby gets the service once. Neither reloads nor restarts begin another round.
 func TestUnreachedEverywhere(t *testing.T) {
 	oneActiveWith(t, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -98,6 +104,7 @@ func TestUnreachedEverywhere(t *testing.T) {
 		stays := hasState(t, c.Hosts[0], availability.Down, "it stays there, because moving it to each ready standby did not help")
 		firewallOn(c, c.Hosts...)
 		c.Within(30*time.Second, "the round is over", stays)
+		wantWords(t, whyText(t, last), noMoveAdvised...)
 		for _, h := range c.Hosts {
 			h.Pause()
 			h.Start()
@@ -106,11 +113,78 @@ func TestUnreachedEverywhere(t *testing.T) {
 		}
 		c.Holds(20*time.Second, "it stays", acts(c, last))
 		c.Within(noticed, "and says so", stays)
+		wantWords(t, whyText(t, last), noMoveAdvised...)
 		if _, _, moves := c.World.VIPTimes(begin); moves != 2 {
 			t.Errorf("it has moved %d times", moves)
 		}
 		return last
 	})
+}
+
+// TestUnreachedBesideSSH: somebody who is logged in at the virtual IP is no client.
+func TestUnreachedBesideSSH(t *testing.T) {
+	oneActiveOf(t, 2, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		firewallOn(c, c.Hosts[0])
+		c.World.SetInside(func(h *sim.Host) sim.Inside { return sim.Inside{Ignores: h == c.Hosts[0], Serves: true, Port: 22} })
+		c.Within(5*time.Second, "moved", acts(c, c.Hosts[1]))
+		return c.Hosts[1]
+	})
+}
+
+// TestUnreachedAgain: a service that returns to a host which is not repaired leaves it again.
+func TestUnreachedAgain(t *testing.T) {
+	for name, comeBack := range map[string]func(*testing.T, *sim.Cluster){
+		"by a failover": func(_ *testing.T, c *sim.Cluster) {
+			c.Hosts[1].Break()
+			c.Within(2*noticed, "back", acts(c, c.Hosts[0]))
+			c.Hosts[1].Mend()
+		},
+		"by preempt": func(t *testing.T, c *sim.Cluster) {
+			reload(t, c.Hosts[0])
+			c.Within(2*noticed, "back", acts(c, c.Hosts[0]))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveOf(t, 2, withPreempt, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				next := c.Hosts[1]
+				firewallOn(c, c.Hosts[0])
+				c.Within(noticed, "moved", acts(c, next))
+				time.Sleep(2 * noticed)
+				comeBack(t, c)
+				c.Within(30*time.Second, "moved again", acts(c, next))
+				c.Holds(20*time.Second, "it stays", acts(c, next))
+				return next
+			})
+		})
+	}
+}
+
+// TestUnreachedSharedFault: an outage ends on the next host, long after the move. The host before is ready again, unless it
+// has a firewall of its own, or the time can have been the start of a server.
+func TestUnreachedSharedFault(t *testing.T) {
+	for name, story := range map[string]struct {
+		inside sim.Inside
+		lasts  time.Duration
+		want   string
+	}{
+		"a backend":     {sim.Inside{Fails: true}, 40 * time.Second, isReady},
+		"a slow start":  {sim.Inside{Fails: true}, 15 * time.Second, "NOT READY"},
+		"two firewalls": {sim.Inside{Ignores: true}, 40 * time.Second, "NOT READY"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			oneActiveOf(t, 2, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				left, next := c.Hosts[0], c.Hosts[1]
+				c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Dropped })
+				c.World.SetInside(func(*sim.Host) sim.Inside { return story.inside })
+				c.Within(30*time.Second, "moved", acts(c, next))
+				time.Sleep(story.lasts)
+				firewallOn(c)
+				time.Sleep(noticed)
+				wantWords(t, awaitReady(t, left, time.Minute), story.want)
+				return next
+			})
+		})
+	}
 }
 
 // TestUnreachedAnHourLater: a host that an earlier round has left is the last choice of the next one.
@@ -147,6 +221,13 @@ func TestUnreachedStays(t *testing.T) {
 	}{
 		"clients are served":           {3, testersAreBanned, availability.Degraded, "cannot reach mysql-server"},
 		"clients of a pair are served": {2, testersAreBanned, availability.Degraded, "server-02 cannot reach mysql-server"},
+		"clients use another port": {3, func(_ *testing.T, c *sim.Cluster) {
+			firewallOn(c, c.Hosts...)
+			c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Ignores: true, Serves: true, Port: 443} })
+		}, availability.Degraded, "cannot reach mysql-server"},
+		"the standby of a quiet pair is cut off": {2, func(_ *testing.T, c *sim.Cluster) {
+			setWayOf(c, c.Hosts[1], sim.Dropped)
+		}, availability.Down, "only one host tests it, and that one may be cut off itself"},
 		"frozen": {3, func(t *testing.T, c *sim.Cluster) {
 			if _, err := c.Hosts[0].Core().Order(t.Context(), control.Order{Action: "freeze", Alias: sim.Service}); err != nil {
 				t.Fatal(err)
