@@ -18,7 +18,7 @@ import (
 func TestConnectionsFollowVIP(t *testing.T) {
 	parallel(t)
 	const proxy = "127.0.0.1:8081"
-	_, all := vipLab(t, 3, "web", "check: /usr/bin/test -e HEALTHY\n    routes: default via 10.0.0.254 src "+vip, `proxy: {web: {listen: "`+proxy+`", to: "web:`+vipPort+`", on-inactive: cut}}`)
+	_, all := vipLab(t, 3, "web", "check: /usr/bin/test -e HEALTHY\n    may-differ: [check]\n    routes: default via 10.0.0.254 src "+vip, `proxy: {web: {listen: "`+proxy+`", to: "web:`+vipPort+`", on-inactive: cut}}`)
 	one, two, three := all[0], all[1], all[2]
 	healthy := func(h *host) string { return filepath.Join(h.dir, "healthy") }
 	for _, h := range all {
