@@ -46,8 +46,8 @@ func TestMoveAvoidsStandbyWithoutBackend(t *testing.T) {
 	order("move web server-02", "server-02 would probably fail clients of web … has no backend", one)
 	for _, command := range []string{"move web", "drain web", "drain"} {
 		order(command, "to server-03", three)
-		one.mrkmctl(t, "undrain")
-		one.mrkmctl(t, "undrain", "web")
+		one.mrkmctl(t, "undrain", "--no-wait") // the listener of server-02 never uses it again
+		one.mrkmctl(t, "undrain", "web", "--no-wait")
 		order("move web server-01", "to server-01", one)
 	}
 	three.loseBackend(t)
