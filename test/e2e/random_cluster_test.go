@@ -61,9 +61,9 @@ type mixedHost struct {
 	*host
 	number    int
 	backend   net.Listener
-	edition   int            // of its file; each has another name and listener
-	unlisted  string         // an alias that its file lacks
-	unreached map[string]int // see takeUnreachedMoves
+	edition   int    // of its file; each has another name and listener
+	unlisted  string // an alias that its file lacks
+	unreached int    // see takeUnreachedMoves
 }
 
 // newMixedCluster starts four hosts, of which three vote, and two clients.

@@ -3,35 +3,44 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 )
 
 // This file judges the moves of TestRandomFaults that follow from client checks.
 
-// unreachedMove is such a move away from a host. earlier counts those of the same alias and host before it.
+// unreachedMove is such a move away from a host. returns reports that it leads to a host which an earlier one has left.
 type unreachedMove struct {
 	alias, host string
-	earlier     int
+	returns     bool
 }
+
+var unreachedLine = regexp.MustCompile(`(?m)^time=(\S+) .*activity condition changed: ([^:]+):.*clients do not reach it here.*, (\S+) can take over`)
 
 // takeUnreachedMoves returns those that the logs have got since its last call.
 func (c *mixedCluster) takeUnreachedMoves(t *testing.T) (moves []unreachedMove) {
+	type logged struct {
+		at, alias, to string
+		from          *mixedHost
+		isNew         bool
+	}
+	var all []logged
 	for _, h := range c.hosts {
 		log, err := os.ReadFile(h.logPath())
 		must(t, err)
-		counts := map[string]int{}
-		for line := range strings.Lines(string(log)) {
-			_, change, _ := strings.Cut(line, "activity condition changed: ")
-			if alias, why, _ := strings.Cut(change, ":"); strings.Contains(why, "clients do not reach it here") {
-				if counts[alias]++; counts[alias] > h.unreached[alias] {
-					moves = append(moves, unreachedMove{alias, h.name, counts[alias] - 1})
-				}
-			}
+		found := unreachedLine.FindAllStringSubmatch(string(log), -1)
+		for i, m := range found {
+			all = append(all, logged{at: m[1], alias: m[2], to: m[3], from: h, isNew: i >= h.unreached})
 		}
-		h.unreached = counts
+		h.unreached = len(found)
+	}
+	for _, m := range all {
+		hasLeftTarget := func(o logged) bool { return o.alias == m.alias && o.from.addr == m.to && o.at < m.at }
+		if m.isNew {
+			moves = append(moves, unreachedMove{m.alias, m.from.name, slices.ContainsFunc(all, hasLeftTarget)})
+		}
 	}
 	return moves
 }
@@ -39,8 +48,8 @@ func (c *mixedCluster) takeUnreachedMoves(t *testing.T) (moves []unreachedMove) 
 // brokenByMoves returns the rules that these moves break. A cluster plays for less than an hour.
 func (r *randomRound) brokenByMoves() (broken []string) {
 	for _, m := range r.unreached {
-		if m.earlier > 0 {
-			broken = append(broken, fmt.Sprintf("a service wanders: %s has left %s again", m.alias, m.host))
+		if m.returns {
+			broken = append(broken, fmt.Sprintf("a service wanders: %s went from %s to a host that it had left", m.alias, m.host))
 		}
 		// Two tests fail a second apart, so a shorter outage is that of the move itself.
 		isCause := func(o clientOutage) bool {

@@ -229,7 +229,7 @@ func TestRandomVerdictOfClients(t *testing.T) {
 		{randomRound{healed: second(20), outages: []clientOutage{{from: second(30), onlyLate: true}}}, ""},
 		{randomRound{healed: second(20), outages: []clientOutage{{from: second(30)}}}, "an outage without a fault"},
 		{randomRound{healed: second(20), outages: []clientOutage{{from: second(5)}}, unreached: []unreachedMove{{}}}, ""},
-		{randomRound{healed: second(20), outages: []clientOutage{{from: second(5)}}, unreached: []unreachedMove{{earlier: 1}}}, "a service wanders"},
+		{randomRound{healed: second(20), outages: []clientOutage{{from: second(5)}}, unreached: []unreachedMove{{returns: true}}}, "a service wanders"},
 		{randomRound{healed: second(20), unreached: []unreachedMove{{}}}, "a move that no client needed"},
 		{randomRound{healed: second(26)}, "healed only 16.0 s after the last fault"},
 		{randomRound{unhealed: "desk does not get plain by address"}, "not healed"},

@@ -62,6 +62,8 @@ func (c ClientCheck) PlanMove(s roster.Service, t Tenure, now time.Time) Move {
 	has := func(is func(roster.Candidate) bool) bool { return slices.ContainsFunc(s.Candidates, is) }
 	targets := moveTargets(s, !t.IsRoundOver)
 	isRoundOver := len(targets) == 0 && (t.IsRoundOver || has(func(n roster.Candidate) bool { return n.Tried && !n.Own }))
+	// A host that is ready again may have been left in an earlier outage, so nothing shows that it would not help.
+	mayHelp := !t.IsRoundOver && has(func(n roster.Candidate) bool { return !n.Own && n.Tried && n.Readiness == roster.Ready })
 	switch {
 	case s.Follows():
 		return stays("it follows another tool")
@@ -71,7 +73,7 @@ func (c ClientCheck) PlanMove(s roster.Service, t Tenure, now time.Time) Move {
 		return stays("it is frozen or paused")
 	case !c.isCertain(tests, t, now):
 		return Move{}
-	case isRoundOver && !t.WasReached:
+	case isRoundOver && !t.WasReached && !mayHelp:
 		return Move{Stays: problem.MovingDidNotHelp.With(problem.None{}), IsRoundOver: true}
 	case isRoundOver, t.WasReached && has(func(n roster.Candidate) bool { return n.Tried && n.Own }):
 		return stays("it has had its round of moves for this hour")

@@ -87,6 +87,10 @@ func TestPlanMove(t *testing.T) {
 		"one was left long ago":      {func(s *moveStory) { s.leave(1, false) }, "[::3 ::2]"},
 		"this host has had its move": {func(s *moveStory) { s.hosts[0].Tried = true }, "its round"},
 		"all were tried":             {func(s *moveStory) { s.leave(1, true); s.leave(2, true); s.WasReached = false }, "did not help"},
+		"one was tried before its repair": {func(s *moveStory) {
+			s.leave(2, true)
+			s.hosts[1].Tried, s.WasReached = true, false
+		}, "its round"},
 		"the same outage an hour later": {func(s *moveStory) {
 			s.leave(1, false)
 			s.leave(2, false)

@@ -28,7 +28,8 @@ type suspicion struct {
 // suspicionAfter returns the suspicion that a watch leaves when the service goes, or nil.
 func suspicionAfter(w *watch, now time.Time) *suspicion {
 	i := slices.IndexFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.Unreached.Code })
-	if i < 0 || w.expected != working || w.byActive {
+	goesLast := w.isAnnounced && w.refusal == nil // after the daemon's own move, which has a warning instead
+	if i < 0 || w.expected != working || w.byActive || goesLast {
 		return nil
 	}
 	failed := w.problems[i]

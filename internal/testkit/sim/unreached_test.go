@@ -112,8 +112,7 @@ func TestUnreachedEverywhere(t *testing.T) {
 			reload(t, h)
 		}
 		c.Holds(20*time.Second, "it stays", acts(c, last))
-		c.Within(noticed, "and says so", stays)
-		wantWords(t, whyText(t, last), noMoveAdvised...)
+		c.Within(noticed, "a reload says that a host is repaired", hasState(t, c.Hosts[0], availability.Down, "had its round of moves"))
 		if _, _, moves := c.World.VIPTimes(begin); moves != 2 {
 			t.Errorf("it has moved %d times", moves)
 		}
