@@ -135,6 +135,8 @@ alias:
       # on a host for reports or in another town: it never takes over by itself, and no commit waits for it
 #      takes-over: false
 #      confirms: false
+      # with sites. zones: commits wait for another site; disaster-recovery: they do not, and only an operator moves the primary there
+#      sites: zones
       # a secret that only the data hosts have, or the path of its file. A new database needs it; the word auth-key lets all hosts copy the data
 #      key: /etc/murakumo-db.key
       # systemd unit, if it is not the one of the distribution

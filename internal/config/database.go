@@ -31,6 +31,8 @@ type Database struct {
 	MaxLag time.Duration
 	// TakesOver reports that this host becomes the primary by itself, Confirms that commits wait for it.
 	TakesOver, Confirms bool
+	// Sites narrows both by the site of the primary.
+	Sites catalog.Shape
 	// MayDiffer names what is not compared between this host and the others, such as a setting.
 	MayDiffer []string
 	// Keys are the secrets that only its data hosts have, the current one first; none: the auth-key counts.
@@ -108,6 +110,9 @@ func replicaKeys(synchronous string) []key[Database] {
 			"With `false`, this host never becomes the primary by itself, only with `mrkmctl promote`. Hosts can differ. Not for Redis or a program."},
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart, Own,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
+		{"sites", of(func(d *Database) *catalog.Shape { return &d.Sites }, shapes), "", AtStart, Equal,
+			"[How the database uses sites](databases.md#sites). With `zones`, a commit waits for a replica in another site. With `disaster-recovery`, " +
+				"it waits only within the site of the primary, which only an operator moves to another site. Not for Redis or a program."},
 		{"key", databaseKeys.protects().notCompared(), "", AtReload, Equal,
 			"A [secret that only the data hosts have](database-key.md). A new database needs it. With the word `auth-key`, each host of the cluster can copy the data. " +
 				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one."},
@@ -123,6 +128,7 @@ func databaseBlock(kind string, keys []key[Database]) form[aliasEntry] {
 			if there := readKeys(l, v, keys, &d); there != nil {
 				a.duty.Database = &d
 				l.checkTakesOver(there["takes-over"], &d)
+				l.checkShape(there["sites"], &d)
 			}
 		},
 		print: func(a *aliasEntry) *tree.Node {
