@@ -13,6 +13,9 @@ auth-key: /etc/murakumo.key
 # gives it several addresses. The first one identifies it in the cluster.
 host: 10.0.0.133, server-01, 60
 
+# The zone or data centre of this host. Its DNS and its listeners prefer hosts of the same site.
+#site: fra
+
 # Other hosts of the cluster, as addresses or names, with :port if that is not gossip-port.
 # This host itself may be among them.
 initial-nodes: 10.0.0.133, 10.0.0.55

@@ -31,6 +31,7 @@ type Config struct {
 	KeyFiles     []string
 	InitialNodes []string // host, host:port or [v6]:port, as written
 	Host         Host
+	Site         string // "": none
 	Aliases      []Alias
 	MayDiffer    map[string][]string // the keys that are not compared with other hosts, by alias
 	Static       Static

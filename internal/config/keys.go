@@ -25,6 +25,8 @@ var topKeys = []key[Config]{
 		"Peers to join, with `:port` where it is not `gossip-port`. Two or three that usually run are enough for any number of hosts. The host itself may be among them."},
 	{"host", hostRecord, required, AtReload, Own,
 		"This node: address, name (the system's host name by default) and TTL (60). A sequence of such entries with one name gives the node several addresses; the first identifies it. A new address or name takes effect after a restart."},
+	{"site", of(func(c *Config) *string { return &c.Site }, siteName), "", AtStart, Own,
+		"The zone or data centre of this host, such as `fra`. Its DNS and its listeners prefer hosts of the same site."},
 	{"alias", aliasList, "", AtReload, Own,
 		"Further names of this host, each a text or a mapping (below)."},
 	{"aliases", aliasList.unless(always).old(), "", AtReload, Own,

@@ -189,6 +189,7 @@ func (c *Core) rememberPeers(ctx context.Context) error {
 		}
 		c.state.SetPeers(c.gossip.Peers())
 		c.state.SetHosts(c.gossip.Hosts(), func(host catalog.Owner) string { return control.MemberOf(c.View(), host).Name })
+		c.state.SetSites(c.View().SiteOf)
 		c.state.SetRemovals(c.gossip.RemovalCounters())
 		c.state.Retry()
 		if ctx.Err() != nil {

@@ -109,6 +109,8 @@ type stateData struct {
 	Hosts map[netip.Addr]time.Time `json:"hosts,omitempty"`
 	// Names are those of these nodes. After a power cut of all hosts, no table has the name of one that is not back.
 	Names map[netip.Addr]string `json:"names,omitempty"`
+	// Sites are those of these nodes, if they have one.
+	Sites map[netip.Addr]string `json:"sites,omitempty"`
 	// Removals are the numbers of the last removals (mrkmctl delete-node), by node.
 	Removals map[netip.Addr]uint64 `json:"removals,omitempty"`
 	// ClaimedPorts are the listeners, such as 10.0.0.100:80/tcp, whose backend on this host was seen

@@ -21,6 +21,9 @@ const versionBlock = 1024
 type Options struct {
 	// Self is the address of this node. It must be valid by the rules of Record.Check.
 	Self Owner
+	// Site is that of this node, "" for none. FormerSites has those of other nodes, as the last run knew them.
+	Site        string
+	FormerSites map[Owner]string
 	// Version is the number that Reserve was last called with, 0 on the first start. An
 	// earlier run may have published any version up to it, so the next change gets the
 	// following one.
@@ -58,7 +61,7 @@ func New(o Options) *Catalog {
 	}
 	own := NewSet(o.Self)
 	own.version = min(o.Version, MaxVersion)
-	v := &View{self: o.Self, superseded: make(chan struct{})}
+	v := &View{self: o.Self, site: o.Site, formerSites: o.FormerSites, superseded: make(chan struct{})}
 	v.replaceMember(o.Self, &Member{Owner: o.Self, Status: Alive, Set: own})
 	c.view.Store(v)
 	return c

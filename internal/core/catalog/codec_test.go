@@ -92,7 +92,8 @@ func TestDecodeIsStrict(t *testing.T) {
 		"empty set":                     {joined(owner, number(3, 1)), ""},
 		"later priority":                {record(key, number(4, 200)), ""},
 		"later duty":                    {record(key, number(4, 1), number(5, 1), number(7, 200)), ""},
-		"later field of a record":       {record(good, number(41, 0), number(41, 5), tagged(42, nil)), ""},
+		"later field of a record":       {record(good, number(60, 0), number(60, 5), tagged(61, nil)), ""},
+		"site that is no name":          {record(good, tagged(45, []byte("a b"))), `site "a b"`},
 		"later field of the header":     {joined(record(good), tagged(9, []byte("x")), number(100, 1)), ""},
 		"greatest version":              {joined(owner, number(2, MaxVersion), number(3, 1)), ""},
 		"greatest transition":           {record(good, number(8, math.MaxUint64), number(9, math.MaxUint64)), ""},
@@ -172,7 +173,7 @@ func TestDecodeIsStrict(t *testing.T) {
 		"frozen":                          {record(good, number(20, 1)), ""},
 		"record twice, the second later":  {joined(record(good), tagged(4, joined(good, number(24, 1)))), "repeated or out of order"},
 		"records descend":                 {joined(record(good), tagged(4, joined(tagged(1, []byte("a")), good[5:]))), "repeated or out of order"},
-		"record of too much of the later": {record(good, tagged(41, make([]byte, maxRecordUnknown))), "unknown fields"},
+		"record of too much of the later": {record(good, tagged(60, make([]byte, maxRecordUnknown))), "unknown fields"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			s, err := DecodeSet(tt.b, 0)

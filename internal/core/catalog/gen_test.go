@@ -110,6 +110,7 @@ var kinds = []func(Record) Record{
 	func(r Record) Record {
 		return r.WithCandidate(Candidate{Single: true, Intends: true, Overrules: 1 << 40, Demoted: Unreached | Differs, Tried: true, Definition: "abcdef vip=ghijkl"})
 	},
+	func(r Record) Record { return r.WithSite("fra") },
 	func(r Record) Record { r.Port = 81; return r.WithText("\x03a=b\x00") },
 	func(r Record) Record { r.Static, r.Checked = false, false; return r.WithTarget("www.example.") },
 	func(r Record) Record { r.Static, r.Checked = false, false; return r.WithTarget("mysql-server.x") },
@@ -122,7 +123,7 @@ var (
 	})
 	genUnknown = rapid.Custom(func(t *rapid.T) string {
 		var b []byte
-		num := protowire.Number(41)
+		num := protowire.Number(60)
 		for range rapid.IntRange(0, 2).Draw(t, "fields") {
 			num += protowire.Number(rapid.IntRange(0, 20).Draw(t, "gap"))
 			if rapid.Bool().Draw(t, "varint") {

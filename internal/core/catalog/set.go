@@ -52,6 +52,7 @@ type Set struct {
 type hostName struct {
 	once sync.Once
 	name string
+	site string
 }
 
 // item is a record in a set. It contains the hash, so that deleting the record needs no
@@ -117,15 +118,18 @@ func (s *Set) Records() iter.Seq[Record] {
 }
 
 // HostName returns the name of the owner, "" if it has none.
-func (s *Set) HostName() string {
+func (s *Set) HostName() string { return s.origin().name }
+
+// origin returns what the records of the own name of the owner have.
+func (s *Set) origin() *hostName {
 	s.host.once.Do(func() {
 		for it := range s.records.All() {
 			if r := &it.entry[0]; r.Priority == Origin && (s.host.name == "" || compareNames(r.Name, s.host.name) < 0) {
-				s.host.name = r.Name
+				s.host.name, s.host.site = r.Name, r.Site()
 			}
 		}
 	})
-	return s.host.name
+	return s.host
 }
 
 func (s *Set) sorted() []*item {

@@ -95,6 +95,9 @@ type View struct {
 	parents   hamt.Map[string, *parent]
 	wildcards int // how many of the names are wildcards
 
+	site        string           // of this node
+	formerSites map[Owner]string // see Options
+
 	keys     map[string]proof.Keyring // that this node requires, by alias
 	unproven []*item                  // see Unproven
 

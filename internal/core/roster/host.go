@@ -16,6 +16,7 @@ import (
 type Host struct {
 	Address netip.Addr
 	Name    string // "" until its records have arrived
+	Site    string // "" if it has none, or if that is not known
 	Own     bool   // the host that looks
 	// Status is that in the table, since Since. The own host is always alive.
 	Status  catalog.Status
@@ -70,7 +71,7 @@ func Hosts(v *catalog.View, contacts Contacts) (all []Host) {
 // HostOf returns one member of a view. One that the view lacks has only its address.
 func HostOf(v *catalog.View, address netip.Addr, contacts Contacts) Host {
 	m, _ := v.Member(address)
-	h := Host{Address: address, Own: address == v.Self(), Status: m.Status, Since: m.Since, Contact: contacts[address]}
+	h := Host{Address: address, Site: v.SiteOf(address), Own: address == v.Self(), Status: m.Status, Since: m.Since, Contact: contacts[address]}
 	if h.Own {
 		h.Status = catalog.Alive
 	}

@@ -62,6 +62,9 @@ type Network struct {
 	gateway   bool                     // the hosts have one that answers
 	paused    map[netip.Addr]time.Time // hosts whose daemon stands still, until then
 	changed   chan struct{}            // closed and replaced whenever reachability changes
+
+	sites        map[netip.Addr]string // see Cluster.WithSites
+	betweenSites time.Duration         // one way
 }
 
 // NewNetwork returns a network without loss. One-way delays are 0.2 to 0.5 ms, as in a data centre. The seed
@@ -243,7 +246,7 @@ func (n *Network) Pause(a netip.Addr, d time.Duration) {
 
 // delayBetweenLocked is delayLocked after the end of a pause.
 func (n *Network) delayBetweenLocked(a, b netip.Addr) time.Duration {
-	return n.delayLocked() + max(0, time.Until(n.paused[a]), time.Until(n.paused[b]))
+	return n.delayLocked() + n.distanceLocked(a, b) + max(0, time.Until(n.paused[a]), time.Until(n.paused[b]))
 }
 
 func (n *Network) lostLocked() bool { return n.loss > 0 && n.rng.Float64() < n.loss }
@@ -390,6 +393,7 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 	n.countLocked(e.at.Addr()).Streams++
 	d := n.endpoints[to]
 	wait, refused := n.delayLocked()+n.delayLocked(), d != nil && d.ended && !d.crashed
+	wait += 2 * n.distanceLocked(e.at.Addr(), to.Addr())
 	reachable := d != nil && !d.crashed &&
 		!n.cutLocked(e.at.Addr(), to.Addr()) && !n.cutLocked(to.Addr(), e.at.Addr())
 	if n.lostLocked() {

@@ -1,0 +1,46 @@
+package catalog
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+)
+
+// siteName begins with a letter and has no dot, so commands never take it for an address or an option.
+var siteName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
+
+// ValidSite returns an error for an invalid name of a site.
+func ValidSite(site string) error {
+	if !siteName.MatchString(site) {
+		return fmt.Errorf("site %.70q: expected a lower case letter, then up to 62 more letters, digits, hyphens or underscores", site)
+	}
+	return nil
+}
+
+// Site returns the site of the owner, "" if it has none. A static record never has one: its machine can be anywhere.
+func (r Record) Site() string { return r.extras().site }
+
+// WithSite returns a copy of the record with this Site.
+func (r Record) WithSite(site string) Record {
+	e := r.extras()
+	e.site = site
+	return r.withExtras(e)
+}
+
+// Site returns the site of the owner, "" if it has none.
+func (s *Set) Site() string { return s.origin().site }
+
+// Site returns the site of this node, "" if it has none.
+func (v *View) Site() string { return v.site }
+
+// SiteOf returns the site of a host, alive or not, by the address that identifies it. Until its records arrive, it is the
+// site that the last run knew. "" means that the host has none, or that it is not known.
+func (v *View) SiteOf(host netip.Addr) string {
+	if host == v.self {
+		return v.site
+	}
+	if m := v.members.Get(host); m != nil && m.Set != nil {
+		return m.Set.Site()
+	}
+	return v.formerSites[host]
+}
