@@ -51,8 +51,9 @@ func TestCombinations(t *testing.T) {
 
 // combination is how a cluster is set up, and which of the rare faults it has.
 type combination struct {
-	roles                []role // of the hosts with data
-	voters               []int  // the numbers of the hosts that vote
+	roles                []role   // of the hosts with data
+	voters               []int    // the numbers of the hosts that vote
+	sites                []string // of all hosts, see lab.place; nil: one plain network
 	strict               bool
 	restores, lostVoters bool
 	lossyDisks           bool // a power failure drops what was not synced

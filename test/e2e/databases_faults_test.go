@@ -215,7 +215,7 @@ func (d *databases) crash(t *testing.T, h *host) {
 	if disk := d.disks[h]; disk != nil {
 		disk.losePower(t)
 	}
-	run(t, "ip", "-n", h.ns, "addr", "flush", "dev", "eth0", "to", vip)
+	run(t, "ip", "-n", h.ns, "addr", "flush", "dev", "eth0", "to", vipBeside(h.addr))
 	until(t, "the observer sees that "+h.name+" is off", settle, func() string { // who asks it next wants to know about the time after this
 		if d.observer.holder() == h {
 			return "it still has the address"

@@ -103,16 +103,15 @@ func (l *lab) exclusiveHosts(t *testing.T, voters []int, files ...string) []*hos
 // configureExclusiveHosts is exclusiveHosts without the start of the daemons.
 func (l *lab) configureExclusiveHosts(t *testing.T, voters []int, files ...string) (all []*host) {
 	t.Helper()
-	addr := func(i int) string { return fmt.Sprintf("10.0.0.1%d", i) }
 	var list []string
 	for _, i := range voters {
-		list = append(list, addr(i))
+		list = append(list, l.addrOf(i))
 	}
 	for i, text := range files {
-		h := l.addHost(t, fmt.Sprintf("server-%02d", i+1), addr(i+1), "master", cmp.Or(l.bin, binaries(t)))
+		h := l.addHost(t, fmt.Sprintf("server-%02d", i+1), l.addrOf(i+1), "master", cmp.Or(l.bin, binaries(t)))
 		write(t, filepath.Join(h.dir, "murakumo.yml"), fmt.Sprintf(`auth-key: a key for this test
 host: %s, %s
-initial-nodes: 10.0.0.11, 10.0.0.12
+initial-nodes: %s, %s
 arbiter:
   voters: [%s]
   lease: 2
@@ -120,7 +119,7 @@ socket: %s
 working-dir: %s
 log-path: %s
 %s
-`, h.addr, h.name, strings.Join(list, ", "), h.socket(), h.dir, h.logPath(), text), 0o600)
+`, h.addr, h.name, l.addrOf(1), l.addrOf(2), strings.Join(list, ", "), h.socket(), h.dir, h.logPath(), l.siteKey(h.addr)+text), 0o600)
 		all = append(all, h)
 	}
 	t.Cleanup(func() {
@@ -178,7 +177,7 @@ func trouble(t *testing.T, l *lab, all []*host, active, other *host, kind int) (
 
 // observer reads the addresses of all hosts again and again.
 type observer struct {
-	address string // that one of them has
+	address string // that one of them has; vip stands for that of each site
 	hosts   []*host
 	handles []*netlink.Handle
 
@@ -229,7 +228,7 @@ func observeAddress(t *testing.T, hosts []*host, address string, every time.Dura
 func (o *observer) hasAddress(i int) bool {
 	list, _ := o.handles[i].AddrList(nil, netlink.FAMILY_V4)
 	for _, a := range list {
-		if a.IP.String() == o.address {
+		if a.IP.String() == o.address || o.address == vip && a.IP.String() == vipBeside(o.hosts[i].addr) {
 			return true
 		}
 	}

@@ -31,6 +31,9 @@ type lab struct {
 	hosts  []*host
 	// intruder reports that a machine without Murakumo takes the virtual IP.
 	intruder bool
+	// sites is empty for one plain network. placed has the name of the site of each server, see place.
+	sites  []*labSite
+	placed []string
 }
 
 var labs atomic.Int64 // how many this process has made
@@ -114,10 +117,13 @@ func (l *lab) plug(t *testing.T, name, addr string) (ns string) {
 	t.Helper()
 	ns = l.namespace(t, name)
 	port := "to-" + name
-	run(t, "ip", "link", "add", "name", "eth0", "netns", ns, "type", "veth", "peer", "name", port, "netns", l.bridge)
-	run(t, "ip", "-n", l.bridge, "link", "set", port, "master", "br0", "up")
+	run(t, "ip", "link", "add", "name", "eth0", "netns", ns, "type", "veth", "peer", "name", port, "netns", l.switchAt(addr))
+	run(t, "ip", "-n", l.switchAt(addr), "link", "set", port, "master", "br0", "up")
 	run(t, "ip", "-n", ns, "addr", "add", addr+"/24", "dev", "eth0")
 	run(t, "ip", "-n", ns, "link", "set", "eth0", "up")
+	if s := l.siteAt(addr); s != nil {
+		run(t, "ip", "-n", ns, "route", "add", "default", "via", s.Gateway())
+	}
 	l.ports = append(l.ports, port)
 	return ns
 }
@@ -147,10 +153,10 @@ func in(ns string, argv ...string) *exec.Cmd {
 // unplug cuts a server off as if its cable was pulled at the switch, and plugAgain ends that.
 func (l *lab) unplug(t *testing.T, h *host) {
 	t.Helper()
-	run(t, "ip", "-n", l.bridge, "link", "set", "to-"+h.name, "nomaster")
+	run(t, "ip", "-n", l.switchAt(h.addr), "link", "set", "to-"+h.name, "nomaster")
 }
 
 func (l *lab) plugAgain(t *testing.T, h *host) {
 	t.Helper()
-	run(t, "ip", "-n", l.bridge, "link", "set", "to-"+h.name, "master", "br0")
+	run(t, "ip", "-n", l.switchAt(h.addr), "link", "set", "to-"+h.name, "master", "br0")
 }

@@ -47,13 +47,17 @@ var errReadOnly = errors.New("read-only")
 var errUnconfirmed = errors.New("WAIT has counted no replica")
 
 // writeRows starts a client of the virtual IP, and one on each host that uses the address of that host. The latter writes
-// while the host is cut off.
+// while the host is cut off. Each further site has a client of its own virtual IP.
 func (l *lab) writeRows(t *testing.T, server dataServer, hosts []*host) *writers {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &writers{}
 	var writing sync.WaitGroup
 	ns := l.plug(t, "client", "10.0.0.50")
 	writing.Go(func() { w.write(ctx, server, ns, vip, 5*time.Millisecond) })
+	for _, s := range l.sites[min(1, len(l.sites)):] {
+		ns := l.plug(t, "client-"+s.name, s.Addr(50))
+		writing.Go(func() { w.write(ctx, server, ns, s.Addr(100), 5*time.Millisecond) })
+	}
 	for _, h := range hosts {
 		writing.Go(func() { w.write(ctx, server, h.ns, h.addr, 50*time.Millisecond) })
 	}
@@ -123,11 +127,11 @@ func (w *writers) since(from time.Time) []row {
 	return slices.Clone(w.confirmed[first:])
 }
 
-// pause returns the longest time without a confirmed row at the virtual IP since from, and whether that lasts.
+// pause returns the longest time without a confirmed row at a virtual IP since from, and whether that lasts.
 func (w *writers) pause(from time.Time) (longest time.Duration, lasts bool) {
 	last := from
 	for _, r := range w.since(from) {
-		if r.to == vip {
+		if isVIP(r.to) {
 			longest, last = max(longest, r.at.Sub(last)), r.at
 		}
 	}

@@ -62,7 +62,7 @@ func newCluster(t *testing.T, l *lab, number int) *cluster {
 	run(t, "sed", "-i", "s|@folder@|"+c.sockets+"|; s|@name@|"+c.name+"|", config+"/postgresql.conf")
 	write(t, config+"/conf.d/test.conf", "listen_addresses = '*'\nshared_buffers = 16MB\nfsync = off\nmax_wal_size = 64MB\nwal_keep_size = 64MB\n"+
 		"dynamic_shared_memory_type = mmap\n", 0o644)
-	write(t, config+"/pg_hba.conf", "local all all trust\nlocal replication all trust\nhost all all 10.0.0.0/24 trust\n", 0o644)
+	write(t, config+"/pg_hba.conf", "local all all trust\nlocal replication all trust\nhost all all 10.0.0.0/8 trust\n", 0o644)
 	return c
 }
 

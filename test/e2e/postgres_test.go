@@ -74,12 +74,13 @@ type databases struct {
 func newDatabases(t *testing.T, seed uint64, with combination, server func(t *testing.T, l *lab, number int) dataServer, settings string) *databases {
 	t.Helper()
 	d := &databases{lab: newLab(t), combination: with, random: rand.New(rand.NewPCG(seed, 1))}
+	d.place(t, with.sites...)
 	data, voters := len(with.roles), with.voters
 	var files []string
 	for i := range data {
 		c := server(t, d.lab, i+1)
 		d.servers = append(d.servers, c)
-		files = append(files, fmt.Sprintf("%s\nalias: {name: db, vip: %s/24, %s}", settings, vip, strings.Replace(c.block(), "{", "{key: [auth-key], "+with.keys(i), 1)))
+		files = append(files, fmt.Sprintf("%s\nalias: {name: db, vip: %s/24, %s}", settings, vipBeside(d.addrOf(i+1)), strings.Replace(c.block(), "{", "{key: [auth-key], "+with.keys(i), 1)))
 	}
 	for len(files) < slices.Max(voters) {
 		files = append(files, settings)

@@ -108,7 +108,7 @@ func TestInside(t *testing.T) {
 		otherHost(t, container, "172.17.0.2/16")
 		otherHost(t, routed, "10.3.0.2/24")
 		plug(t, "uplink", "cable")
-		// The sandbox has no /dev/net/tun, so cables stand in for these. Routes, bridges and neighbours are real.
+		// Cables stand in for these. Routes, bridges and neighbours are real.
 		guest := netlink.Tuntap{Mode: netlink.TUNTAP_MODE_TAP, Flags: netlink.TUNTAP_VNET_HDR}
 		taps := map[string]netlink.Tuntap{
 			"vnet0": guest, "vnet1": guest, "vnet2": guest,

@@ -16,6 +16,7 @@ import (
 
 	"murakumo/internal/testkit/needs"
 	"murakumo/test/e2e/container"
+	"murakumo/test/e2e/wan"
 )
 
 // This file has the hosts.
@@ -58,7 +59,9 @@ var programs = sync.OnceValues(func() (string, error) {
 type site struct {
 	t       *testing.T
 	begin   time.Time
-	lan     *container.Switch
+	first   *subnet // 10.0.0.0/24
+	subnets int     // how many more there are
+	wan     wan.Network
 	shared  []container.Folder
 	hosts   sync.Map // all that were booted, by name; ssh reads it, too
 	cluster []*host  // the hosts of each#. A test that adds or removes a host changes it
@@ -77,16 +80,18 @@ type site struct {
 // host is a machine of a site.
 type host struct {
 	*container.Host
-	site *site
-	addr string
-	off  bool
+	site   *site
+	subnet *subnet
+	addr   string
+	off    bool
 }
 
 // newSite boots server-01 and the following hosts. They have Murakumo without a configuration.
 func newSite(t *testing.T, servers int) *site {
 	t.Helper()
 	needs.Root(t)
-	s := &site{t: t, begin: time.Now(), lan: container.NewSwitch(t, "10.0.0.99/24"), roles: map[string][]*host{}, hooks: map[string]func(){}}
+	s := &site{t: t, begin: time.Now(), roles: map[string][]*host{}, hooks: map[string]func(){}}
+	s.first = &subnet{lan: container.NewSwitch(t, "10.0.0.99/24")}
 	s.shared = []container.Folder{{From: t.TempDir(), To: "/backup"}, {From: t.TempDir(), To: "/run/site"}, {From: needs.Cache, To: needs.Cache}}
 	s.must(os.Chmod(s.shared[0].From, 0o777|os.ModeSticky))
 	s.serveSSH(filepath.Join(s.shared[1].From, "ssh"))
@@ -141,18 +146,30 @@ func (s *site) host(name string) *host {
 	if h, ok := s.hosts.Load(name); ok {
 		return h.(*host)
 	}
+	return s.boot(name, fmt.Sprint("10.0.0.", s.numberOf(name)))
+}
+
+// numberOf returns the last byte of the address of a host.
+func (s *site) numberOf(name string) int {
+	s.t.Helper()
 	number := map[string]int{"spare": 8, "client": 50}[name]
 	if _, err := fmt.Sscanf(name, "server-%d", &number); err != nil && number == 0 {
 		s.t.Fatalf("%s is no host and no role: see doc.go", name)
 	}
-	return s.boot(name, fmt.Sprint("10.0.0.", number))
+	return number
 }
 
 // boot starts a new machine. It can take the name and the address of one that is off.
 func (s *site) boot(name, addr string) *host {
 	s.t.Helper()
-	h := &host{Host: container.Start(s.t, name, s.shared...), site: s, addr: addr}
-	s.lan.Plug(s.t, h.Host, addr+"/24")
+	return s.bootIn(s.first, name, addr)
+}
+
+func (s *site) bootIn(n *subnet, name, addr string) *host {
+	s.t.Helper()
+	h := &host{Host: container.Start(s.t, name, s.shared...), site: s, subnet: n, addr: addr}
+	n.hosts = append(n.hosts, h)
+	h.plug()
 	s.hosts.Store(name, h)
 	s.t.Cleanup(s.explain) // before this host ends
 	for program, script := range standIns {
@@ -193,7 +210,7 @@ func (s *site) running(except ...*host) []*host {
 
 // powerOff cuts the power of a host.
 func (h *host) powerOff() {
-	h.site.lan.Unplug(h.site.t, h.Host)
+	h.subnet.lan.Unplug(h.site.t, h.Host)
 	h.PowerOff()
 	h.off = true
 }
@@ -201,7 +218,7 @@ func (h *host) powerOff() {
 // powerOn boots a host that is off. It has its files, and starts its enabled units.
 func (h *host) powerOn() {
 	h.Reboot(h.site.t)
-	h.site.lan.Plug(h.site.t, h.Host, h.addr+"/24")
+	h.plug()
 	h.off = false
 }
 
