@@ -22,6 +22,8 @@
 // move to the next one. FixFirstBySource returns the same first address, but the others in
 // random order, which spreads these sources.
 //
+// A host with a site leaves out far records before all that, see [Reach]. The load balancer has the same rule.
+//
 // The random source is an argument, so tests can repeat a draw and nothing here needs a lock.
 // Choose does not allocate, because every query needs it.
 package balance

@@ -44,3 +44,20 @@ func (v *View) SiteOf(host netip.Addr) string {
 	}
 	return v.formerSites[host]
 }
+
+// SiteAt returns the site of the living host that has an address. Of a virtual IP, it returns the site that all of its hosts
+// share, or "".
+func (v *View) SiteAt(a netip.Addr) (site string) {
+	for _, e := range v.Addr(a) {
+		switch {
+		case e.Priority == Origin:
+			return e.Site()
+		case e.Static:
+		case e.Site() == "", site != "" && site != e.Site():
+			return ""
+		default:
+			site = e.Site()
+		}
+	}
+	return site
+}

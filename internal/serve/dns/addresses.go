@@ -81,7 +81,7 @@ func (r *Rules) addresses(v *catalog.View, n *catalog.Name, es []catalog.Entry, 
 		fixed := 0
 		if rule != nil && rule.Algorithm.BySource() && len(tier) > 1 {
 			var at balance.Place
-			at, response.Sources = placeOf(v, rule.Sources)
+			at, response.Sources = placeOf(v, rule.Sources, sharingSite(r.site(v), tier))
 			response.BySource = rule
 			fixed = balance.Arrange(rule.Algorithm, tier, at)
 		}
@@ -135,18 +135,27 @@ const (
 
 // HasActiveSource reports whether one of the sources of a rule has an active record.
 func HasActiveSource(v *catalog.View, sources []string) bool {
-	_, state := placeOf(v, sources)
+	_, state := placeOf(v, sources, "")
 	return state != NoActiveSource
 }
 
+// sharingSite returns the site if a tier has a record there: then the sources of other sites have other records. Else it returns "".
+func sharingSite(site string, tier []*catalog.Entry) string {
+	if slices.ContainsFunc(tier, func(e *catalog.Entry) bool { return e.Site() == site }) {
+		return site
+	}
+	return ""
+}
+
 // placeOf returns the place of this node among the sources, which are names of the table. A host counts once, also with
-// several addresses. A static record belongs to no node and counts with its own address.
-func placeOf(v *catalog.View, sources []string) (balance.Place, Sources) {
+// several addresses. A static record belongs to no node and counts with its own address. Sources that are far from
+// a site do not count.
+func placeOf(v *catalog.View, sources []string, site string) (balance.Place, Sources) {
 	var addrs []netip.Addr
 	for _, source := range sources {
 		for _, e := range v.Name(source).Answers() {
 			switch {
-			case !e.Active || e.Priority > catalog.Origin:
+			case !e.Active || e.Priority > catalog.Origin, balance.DistanceOf(site, e.Site()) == balance.Far:
 			case e.Static:
 				addrs = append(addrs, e.Addr)
 			default:

@@ -23,6 +23,16 @@ type Rules struct {
 	Host string
 	// LastGood remembers healthy records for the policy last-good. nil: nothing is remembered.
 	LastGood *LastGood
+	// AllSites turns "near first" off. It is for answers that leave this host for clients in unknown places.
+	AllSites bool
+}
+
+// site returns the site whose hosts go first, "" for none.
+func (r *Rules) site(v *catalog.View) string {
+	if r.AllSites {
+		return ""
+	}
+	return v.Site()
 }
 
 // Upstream is whether a query may be forwarded.

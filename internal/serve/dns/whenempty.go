@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/balance"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/serve/dns/wire"
 )
@@ -33,7 +34,7 @@ func (r *Rules) entries(v *catalog.View, n *catalog.Name) (es []catalog.Entry, p
 	es = n.Answers()
 	priorities = activePriorities(es)
 	if len(priorities) > 0 || len(r.WhenEmpty) == 0 {
-		return es, priorities, nil
+		return balance.Nearest(r.site(v), es), priorities, nil
 	}
 	switch r.whenEmpty(n.Name()) {
 	case config.LastGood:

@@ -8,26 +8,26 @@ import (
 	"murakumo/internal/config"
 )
 
-// pick chooses among the backends of one rank.
+// pick chooses by the algorithm of the pool.
 // Callers hold mu.
-func (p *Pool) pick(client netip.Addr, tried []*Backend, r rank) *Backend {
+func (p *Pool) pick(client netip.Addr, c *choice) *Backend {
 	switch p.algorithm {
 	case config.Random:
-		return p.random(tried, r)
+		return p.random(c)
 	case config.LeastConn:
-		return p.leastConn(tried, r)
+		return p.leastConn(c)
 	case config.Source:
-		return p.source(client, tried, r)
+		return p.source(client, c)
 	}
-	return p.roundRobin(tried, r)
+	return p.roundRobin(c)
 }
 
 // roundRobin is smooth weighted round robin: weights 5, 1, 1 yield a a b a c a a.
-func (p *Pool) roundRobin(tried []*Backend, r rank) *Backend {
+func (p *Pool) roundRobin(c *choice) *Backend {
 	var best *Backend
 	total := 0
 	for _, b := range p.backends {
-		if !b.usable(tried, r) {
+		if !c.has(b) {
 			continue
 		}
 		b.current += b.weight
@@ -42,10 +42,10 @@ func (p *Pool) roundRobin(tried []*Backend, r rank) *Backend {
 	return best
 }
 
-func (p *Pool) random(tried []*Backend, r rank) *Backend {
+func (p *Pool) random(c *choice) *Backend {
 	var total uint64
 	for _, b := range p.backends {
-		if b.usable(tried, r) {
+		if c.has(b) {
 			total += uint64(b.weight)
 		}
 	}
@@ -54,7 +54,7 @@ func (p *Pool) random(tried []*Backend, r rank) *Backend {
 	}
 	draw := p.rand(total)
 	for _, b := range p.backends {
-		if !b.usable(tried, r) {
+		if !c.has(b) {
 			continue
 		}
 		if draw < uint64(b.weight) {
@@ -67,10 +67,10 @@ func (p *Pool) random(tried []*Backend, r rank) *Backend {
 
 // leastConn returns the backend with the fewest connections for its weight; of equals
 // the one that was picked longest ago.
-func (p *Pool) leastConn(tried []*Backend, r rank) *Backend {
+func (p *Pool) leastConn(c *choice) *Backend {
 	var best *Backend
 	for _, b := range p.backends {
-		if !b.usable(tried, r) {
+		if !c.has(b) {
 			continue
 		}
 		if best == nil {
@@ -89,11 +89,11 @@ func (p *Pool) leastConn(tried []*Backend, r rank) *Backend {
 
 // source always returns the same backend for a client. When one of n leaves, only its
 // own clients move.
-func (p *Pool) source(client netip.Addr, tried []*Backend, r rank) *Backend {
+func (p *Pool) source(client netip.Addr, c *choice) *Backend {
 	var best *Backend
 	most := math.Inf(-1)
 	for _, b := range p.backends {
-		if !b.usable(tried, r) {
+		if !c.has(b) {
 			continue
 		}
 		// Weighted rendezvous hashing: with h uniform in (0, 1), the maximum of

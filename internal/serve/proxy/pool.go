@@ -14,6 +14,8 @@ import (
 
 	"murakumo/internal/check"
 	"murakumo/internal/config"
+	"murakumo/internal/core/balance"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/lib/window"
 )
@@ -48,6 +50,8 @@ type Backend struct {
 	connectedSinceFailure atomic.Bool // a TCP client has got a connection since the latest failure
 
 	// The pool's mutex guards the rest.
+
+	distance balance.Distance
 
 	name      string
 	holder    netip.Addr
@@ -100,6 +104,8 @@ type Pool struct {
 	arranged wake.Signal
 	// changedAt is when a backend last left, or got another weight. For outSince, see [Pool.OutSince].
 	changedAt, outSince time.Time
+	// table has the sites of the backends. It is nil on a host without a site.
+	table *catalog.View
 }
 
 // NewPool returns an empty pool.
@@ -189,6 +195,7 @@ func (p *Pool) Update(endpoints []Endpoint) {
 		}
 	}
 	p.backends = next
+	p.measureDistances()
 }
 
 // Pick returns the next backend for a client that has tried some already, or nil
@@ -199,7 +206,8 @@ func (p *Pool) Pick(client netip.Addr, tried []*Backend) *Backend {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for r := range ranks {
-		if b := p.pick(client, tried, r); b != nil {
+		among := p.choiceOf(tried, r)
+		if b := p.pick(client, &among); b != nil {
 			p.picks++
 			b.picked = p.picks
 			b.Active.Add(1)

@@ -271,6 +271,9 @@ func (s *service) follow(ctx context.Context) {
 		cfg := s.cfg.Load()
 		under, stop := context.WithCancel(ctx)
 		var following sync.WaitGroup
+		if s.opts.View != nil && s.opts.View().Site() != "" {
+			following.Go(func() { s.followSites(under) })
+		}
 		following.Go(func() {
 			if cfg.To.Name != "" {
 				s.followAlias(under, cfg)

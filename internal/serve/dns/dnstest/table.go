@@ -16,7 +16,7 @@ const Domain = "corp.example"
 
 // Table returns the table that a text describes, with one record per line:
 //
-//	OWNER  ADDR  NAME  TTL  PRIORITY  WEIGHT  active|inactive  [down] [static] [checked] [port=N] [txt=A,B] [cname=NAME]
+//	OWNER  ADDR  NAME  TTL  PRIORITY  WEIGHT  active|inactive  [down] [static] [checked] [port=N] [txt=A,B] [cname=NAME] [site=NAME]
 //
 // The first owner is this node. The owner of a line with "down" is dead.
 func Table(t testing.TB, text string) *catalog.View {
@@ -46,7 +46,8 @@ func Table(t testing.TB, text string) *catalog.View {
 		}
 		c := nodes[owner]
 		if c == nil {
-			c = catalog.New(catalog.Options{Self: owner})
+			_, site, _ := strings.Cut(strings.TrimSpace(line), " site=")
+			c = catalog.New(catalog.Options{Self: owner, Site: site})
 			nodes[owner] = c
 			owners = append(owners, owner)
 		}
@@ -63,6 +64,8 @@ func Table(t testing.TB, text string) *catalog.View {
 				r = r.WithText(text)
 			case "cname":
 				r = r.WithTarget(value)
+			case "site":
+				r = r.WithSite(value)
 			case "down":
 				status[owner] = catalog.Dead
 			case "static":

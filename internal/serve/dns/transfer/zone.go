@@ -29,6 +29,7 @@ func zoneRules(r *local.Rules) *local.Rules {
 	z := *r
 	// Last-good records are left out, because a secondary server cannot know when they expire.
 	z.LastGood = nil
+	z.AllSites = true
 	return &z
 }
 
