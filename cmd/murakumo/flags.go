@@ -25,6 +25,7 @@ type flags struct {
 
 	AuthKey      setting     `short:"K" placeholder:"SECRET" help:"shared secret of the cluster, or a file that contains it"`
 	Host         setting     `short:"H" placeholder:"RECORD" help:"this host: ip[,hostname[,ttl]]"`
+	Site         setting     `placeholder:"NAME" help:"the zone or data centre of this host"`
 	Alias        settings    `short:"A" placeholder:"RECORD" help:"an alias: hostname[,ttl[,priority[,weight]]]; repeatable"`
 	InitialNodes setting     `short:"i" placeholder:"NODES" help:"hosts of the cluster to join, separated by commas"`
 	Daemon       setting     `short:"d" placeholder:"COMMAND" words:"start stop restart status" help:"control the daemon in the background: start, stop, restart or status"`

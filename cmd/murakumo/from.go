@@ -89,7 +89,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	for _, w := range cfg.Warnings {
 		fmt.Fprintf(std.out, "warning        %s\n", w)
 	}
-	join := "run this:\n\n  " + plan.Join + "\n\nIt asks for the key, which is in " + key.Path + " here.\n"
+	join := "run this:\n\n  " + plan.Join + "\n\n" + plan.SiteAdvice() + "It asks for the key, which is in " + key.Path + " here.\n"
 	next := "\nThen, on the next host, " + join
 	if change() == setup.Switch {
 		if hasSystemd() {

@@ -184,6 +184,9 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 		if c.Init.DNS && c.Init.Service+c.Init.Voters+c.Init.Join == "" {
 			return fmt.Errorf("%s exists, and init changes no port in it: %s", path, howToServeDNS(path))
 		}
+		if c.Site.given && c.Init.Service+c.Init.Voters+c.Init.Join == "" {
+			return fmt.Errorf("%s exists, and init changes no key in it: write site: %s there, and run systemctl restart murakumo", path, c.Site.text)
+		}
 		if c.Init.From != "" || c.Init.Service+c.Init.Voters+c.Init.Join == "" {
 			return fmt.Errorf("%s exists: change it and run systemctl reload murakumo, or replace it with --force. To add a service, use --service", path)
 		}

@@ -220,6 +220,7 @@ func (n nextSteps) otherHosts(w *strings.Builder) {
 	default:
 		fmt.Fprintf(w, "\nOn the next host, run:\n\n  %s\n\n", n.plan.Join)
 	}
+	w.WriteString(n.plan.SiteAdvice())
 	who := "It"
 	if n.again {
 		who = "On a new host, it"

@@ -42,7 +42,7 @@ func Add(h Host, now *config.Config, hasService bool) (Plan, error) {
 			return Plan{}, fmt.Errorf("%s is for the voters: give the service another name", f.Path)
 		}
 	}
-	given := map[string]string{"domain": now.Domain, "port": strconv.Itoa(int(now.Port))}
+	given := map[string]string{"site": now.Site, "domain": now.Domain, "port": strconv.Itoa(int(now.Port))}
 	if now.Gossip.Port != defaultGossipPort {
 		given["gossip-port"] = strconv.Itoa(int(now.Gossip.Port))
 	}

@@ -133,8 +133,17 @@ type Plan struct {
 	Names   string   // how names are resolved, for the operator
 	Join    string   // the command for the next host
 	Voter   string   // the command for a host that only votes
+	Site    string   // of this host; "": none
 	// Services are the files of services that were there already. The next host needs them, too.
 	Services []string
+}
+
+// SiteAdvice returns a line about the commands for other hosts, or "". They lack the site, because a copy would put a host into the wrong one.
+func (p Plan) SiteAdvice() string {
+	if p.Site == "" {
+		return ""
+	}
+	return "On a new host, add --site with its site: this host is in " + p.Site + ".\n"
 }
 
 // File is a file to write.
@@ -283,6 +292,7 @@ func line(key, text string) string {
 
 // commands sets the commands for the other hosts.
 func (p *Plan) commands(h Host, given map[string]string) {
+	p.Site = given["site"]
 	p.Join = join(h, given)
 	h.Service = Service{}
 	p.Voter = join(h, given)
