@@ -379,14 +379,19 @@ func ask(ctx context.Context, ns, addr string) string { return askFor(ctx, ns, a
 
 // askFor is ask for a server that writes its name after a prefix.
 func askFor(ctx context.Context, ns, addr, prefix string) string {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Millisecond)
+	return askWithin(ctx, ns, addr, prefix, 30*time.Millisecond)
+}
+
+// askWithin is askFor with a limit for the connection, and the same for the response.
+func askWithin(ctx context.Context, ns, addr, prefix string, patience time.Duration) string {
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	conn, err := dialIn(ns)(ctx, "tcp", addr)
 	if err != nil {
 		return ""
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(30 * time.Millisecond))
+	conn.SetDeadline(time.Now().Add(patience))
 	fmt.Fprintf(conn, "GET / HTTP/1.0\r\n\r\n")
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
 		if name, ok := strings.CutPrefix(lines.Text(), prefix); ok {

@@ -89,6 +89,11 @@ type Summary struct {
 
 	// StoredGroups are the sync groups of a primary that a takeover goes by. They lag behind SyncReplicas.
 	StoredGroups []database.SyncGroup `json:"stored_groups,omitempty"`
+	// Shape is the key sites of a primary, and Site its site; both are "" without that key. SpansSites reports that each
+	// commit waits for a replica in another site.
+	Shape      string `json:"sites,omitempty"`
+	Site       string `json:"site,omitempty"`
+	SpansSites bool   `json:"spans_sites,omitempty"`
 	// Unproven reports that the data of the host would not count in a takeover.
 	Unproven bool `json:"unproven,omitempty"`
 	// Starts reports that the daemon is starting the server, without an error so far.

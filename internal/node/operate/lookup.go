@@ -43,6 +43,9 @@ func (c *Commands) lookup(ctx context.Context, text string) (why.Subject, bool) 
 	if isHost {
 		return host, true
 	}
+	if site, found := why.FindSite(c.Assess(ctx), name); found {
+		return site, true
+	}
 	for _, s := range roster.Services(v, nil) {
 		if slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return slices.Contains(c.Addresses, at.Addr()) }) {
 			return why.Subject{Kind: why.OfAlias, Name: s.Name, Note: fmt.Sprintf("%v is an address of %s.", at.Addr(), s.Name)}, true
@@ -93,7 +96,7 @@ func (c *Commands) unknown(ctx context.Context, text string) error {
 	for m := range c.View().Members() {
 		hosts = append(hosts, c.label(m.Owner))
 	}
-	advice := c.advice(text, hosts)
+	advice := c.advice(text, append(hosts, a.Sites()...))
 	if doubt := c.whyNamesMayLack(); doubt != "" {
 		return control.Errorf(control.NotFound, "this host knows no service, host, address or listener %s, but %s; %s", text, doubt, advice)
 	}

@@ -33,6 +33,7 @@ type state struct {
 	Services []service `json:"services"`
 	Omitted  int       `json:"omitted"`
 	Hosts    []host    `json:"hosts"`
+	Sites    []site    `json:"sites,omitempty"`
 	// Listeners are those of all hosts, and Proxies those of this one with all their counters.
 	Listeners []listener      `json:"listeners"`
 	Proxies   []control.Proxy `json:"proxies"`
@@ -42,6 +43,7 @@ type host struct {
 	Address netip.Addr `json:"address"`
 	Own     bool       `json:"own"`
 	Name    string     `json:"name"`
+	Site    string     `json:"site,omitempty"`
 	Status  string     `json:"status"`
 	// Heard is when this host heard it last, and Since when it got its status.
 	Heard time.Time `json:"heard,omitzero"`
@@ -122,11 +124,12 @@ func stateOf(ctx context.Context, n Node) state {
 	voters := a.Member(n.View().Self()).Facts.Voters
 	for _, h := range a.Hosts {
 		m := a.Member(h.Address)
-		s.Hosts = append(s.Hosts, host{h.Address, h.Own, h.Label(), h.Word(), m.Heard, h.Since, slices.Contains(voters, h.Address), m.Facts.Version, m.Facts.Hearing})
+		s.Hosts = append(s.Hosts, host{h.Address, h.Own, h.Label(), h.Site, h.Word(), m.Heard, h.Since, slices.Contains(voters, h.Address), m.Facts.Version, m.Facts.Hearing})
 		if h.Own {
 			s.Host = h.Label()
 		}
 	}
+	s.Sites = sitesOf(a)
 	order := []string{"dead", "silent", "heard", "unknown", "stopped", "alive"}
 	slices.SortStableFunc(s.Hosts, func(a, b host) int { return cmp.Compare(slices.Index(order, a.Status), slices.Index(order, b.Status)) })
 	s.Omitted = max(0, len(a.Services)-maxServices)

@@ -111,7 +111,7 @@ type row struct {
 
 func (v view) status(s control.Status) string {
 	text := v.verdict(s.Verdict)
-	sheets := slices.DeleteFunc([]sheet{services(s.Services), listeners(s.Listeners), v.hosts(s.Hosts)}, func(t sheet) bool { return t.rows == nil })
+	sheets := slices.DeleteFunc([]sheet{services(s.Services), listeners(s.Listeners), sites(s.Sites), withSites(v.hosts(s.Hosts), s.Hosts)}, func(t sheet) bool { return t.rows == nil })
 	limit := shownRows
 	if v.live && v.IsTerminal() {
 		limit = fit(sheets, v.Lines-3-v.height(text)) // without the last lines and the cursor

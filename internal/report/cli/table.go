@@ -40,7 +40,7 @@ var table = []group{
 		}, {
 			word: "why", args: "[NAME]", takes: "json since short story at", like: "explain describe history log logs outages incidents problems", common: true, run: explain,
 			summary: "explain what is wrong, what to do, and what happened",
-			detail:  "NAME is a service, a host, an address or a listener. Without it, you get what matters now. With --since, each incident has one line.",
+			detail:  "NAME is a service, a host, a site, an address or a listener. Without it, you get what matters now. With --since, each incident has one line.",
 			example: "why web\nwhy 10.0.0.100\nwhy --since yesterday\nwhy web --at 03:12",
 		}, {
 			word: "doctor", takes: "json fail-on", like: "diagnose netcheck ping", common: true, run: examineCluster,

@@ -22,6 +22,8 @@ type Status struct {
 	// Listeners are those of the host that responds.
 	Listeners []ListenerStatus `json:"listeners"`
 	Hosts     []HostStatus     `json:"hosts"`
+	// Sites are missing if no host has one. Hosts are grouped in their order.
+	Sites []SiteStatus `json:"sites,omitempty"`
 }
 
 // ServiceStatus is an alias with its hosts.
@@ -95,6 +97,7 @@ func elsewhere(a doctor.Assessment) map[string][]ListenerElsewhere {
 type HostStatus struct {
 	Name    string       `json:"name"`
 	Address netip.Addr   `json:"address"`
+	Site    string       `json:"site,omitempty"`
 	Own     bool         `json:"own"`
 	Level   doctor.Level `json:"level"`
 	// State is that of [roster.Host.Word], or drained. Since is when a host that is not alive got it.
@@ -140,7 +143,7 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 		s.Listeners = append(s.Listeners, l)
 	}
 	for _, h := range a.Hosts {
-		host := HostStatus{Name: h.Label(), Address: h.Address, Own: h.Own, State: h.Word(), Active: append([]string{}, active[h.Address]...)}
+		host := HostStatus{Name: h.Label(), Address: h.Address, Site: h.Site, Own: h.Own, State: h.Word(), Active: append([]string{}, active[h.Address]...)}
 		host.Level = a.Level(func(f doctor.Finding) bool { return f.IsOn(h.Address) })
 		if h.Own {
 			host.Needed = a.Needing(h.Address)
@@ -157,6 +160,8 @@ func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Data
 	slices.SortStableFunc(s.Services, func(a, b ServiceStatus) int { return b.Level.Compare(a.Level) })
 	slices.SortStableFunc(s.Listeners, func(a, b ListenerStatus) int { return b.Level.Compare(a.Level) })
 	slices.SortStableFunc(s.Hosts, func(a, b HostStatus) int { return cmp.Or(b.Level.Compare(a.Level), cmp.Compare(a.Name, b.Name)) })
+	s.Sites = SitesOf(a)
+	s.groupHosts()
 	return s
 }
 

@@ -125,6 +125,7 @@ func Assess(c Cluster) Assessment {
 	x.lackingListeners()
 	x.flapping()
 	x.ignoredNames()
+	x.neededSites()
 	x.witnessedHarms()
 	x.judgeSubjects()
 	x.deletedEverywhere()

@@ -44,7 +44,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 	}
 	primary := standings[at]
 	s.Data.OnlyCopy = primary.IsOnlyCopy()
-	s.Data.Awaited = x.awaitedReplicas(s.Name, s.Candidates[at].Address, primary.StoredGroups)
+	s.Data.Awaited = awaitedReplicas(x.hosts, s.Name, s.Candidates[at].Address, primary.StoredGroups)
 	if primary.Strict {
 		s.Data.StrictAcks, s.Data.Confirming = primary.Acks, primary.Confirming
 	}
@@ -61,18 +61,18 @@ func (x *search) informed(s roster.Service) roster.Service {
 	return s
 }
 
-// awaitedReplicas returns those for which a takeover would wait without the primary: too few others could report data that count.
-func (x *search) awaitedReplicas(alias string, primary netip.Addr, groups []database.SyncGroup) (all []roster.Host) {
+// awaitedReplicas returns those for which a takeover would wait without the primary and the lost hosts: too few others could report data that count.
+func awaitedReplicas(hosts map[netip.Addr]*Host, alias string, primary netip.Addr, groups []database.SyncGroup, lost ...netip.Addr) (all []roster.Host) {
 	canReport := func(a netip.Addr) bool {
-		h := x.hosts[a]
-		if a == primary || h == nil || !h.IsAlive() {
+		h := hosts[a]
+		if a == primary || slices.Contains(lost, a) || h == nil || !h.IsAlive() {
 			return false
 		}
 		d := h.Facts.Standings[alias]
 		return !d.Down && !d.Unproven && !d.IsIncomplete()
 	}
 	for _, a := range database.AwaitedHosts(groups, canReport) {
-		switch h := x.hosts[a]; {
+		switch h := hosts[a]; {
 		case a == primary:
 		case h == nil:
 			all = append(all, roster.Host{Address: a})

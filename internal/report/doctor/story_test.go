@@ -35,6 +35,7 @@ import (
 //	refuses HOST …                its machine refuses connections to the gossip port
 //	untold HOST …                 it was not asked
 //	voteless HOST …               its daemon runs, and does not vote
+//	site NAME HOST …
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name, since a time of day, if the condition of a variant
 //	file HOST YAML                the keys of its file, on one line
@@ -136,6 +137,10 @@ func (s *story) read(line string) {
 		})
 	case "drained":
 		each(func(h *Host) { h.AllDrained = true })
+	case "site":
+		for _, name := range words[2:] {
+			s.host(name).Site = words[1]
+		}
 	case "own":
 		s.host("db-2").Own, s.host(words[1]).Own = false, true
 	case "raise":

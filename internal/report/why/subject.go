@@ -16,14 +16,15 @@ import (
 	"murakumo/internal/report/doctor"
 )
 
-// This file explains what is not an alias: the whole cluster, a host, a listener, a static name.
+// This file explains what is not an alias: the whole cluster, a host, a site, a listener, a static name.
 
 // Subject is what somebody asks about.
 type Subject struct {
-	Kind Kind
-	Name string
-	Host netip.Addr // of a host
-	Note string     // a sentence that leads from what was typed to the subject
+	Kind  Kind
+	Name  string
+	Host  netip.Addr   // of a host
+	Hosts []netip.Addr // of a site
+	Note  string       // a sentence that leads from what was typed to the subject
 	// TestedBy has the services whose client checks test only this listener. What they find is about its clients, too.
 	TestedBy []string
 }
@@ -36,6 +37,7 @@ const (
 	OfCluster  Kind = "cluster"
 	OfAlias    Kind = "alias"
 	OfHost     Kind = "host"
+	OfSite     Kind = "site"
 	OfListener Kind = "listener"
 	OfStatic   Kind = "static"
 )
@@ -52,6 +54,8 @@ func Overview(s Subject, a doctor.Assessment, h History, now time.Time) Answer {
 		answer.Summary, isAbout = []string{a.Verdict().Text + "."}, func(doctor.Finding) bool { return true }
 	case OfHost:
 		answer.Summary, isAbout = aboutHost(s, a, now), func(f doctor.Finding) bool { return f.IsOn(s.Host) || f.Alias == s.Name }
+	case OfSite:
+		answer.Summary, isAbout = aboutSite(s, a), s.hasSiteFinding
 	case OfListener:
 		answer.Summary, isAbout = aboutListener(s.Name, a), s.hasListenerFinding
 	}
@@ -77,7 +81,7 @@ func (s Subject) news(a doctor.Assessment) *doctor.Verdict {
 		return a.ClusterNews()
 	case OfHost:
 		return a.News(func(of availability.Subject) bool { return of.Host == s.Host })
-	case OfStatic:
+	case OfStatic, OfSite:
 		return a.News(s.includes)
 	case OfListener:
 		return a.News(func(of availability.Subject) bool { return of.Kind == availability.Listener && of.Name == s.Name })
@@ -110,6 +114,9 @@ func (h History) About(s Subject) History {
 		if s.Kind == OfHost {
 			return !slices.Contains(in.hosts, s.Host)
 		}
+		if s.Kind == OfSite {
+			return !slices.ContainsFunc(s.Hosts, func(h netip.Addr) bool { return slices.Contains(in.hosts, h) })
+		}
 		return !slices.Contains(in.Aliases, s.Name)
 	})
 	told := map[availability.Subject]*sighting.Track[bool]{} // the outage of a service is that of each host that had a part in it
@@ -140,6 +147,8 @@ func (s Subject) includes(used availability.Subject) bool {
 	switch s.Kind {
 	case OfHost:
 		return used.Host == s.Host
+	case OfSite:
+		return slices.Contains(s.Hosts, used.Host)
 	case OfListener:
 		return used.Kind == availability.Listener && used.Name == s.Name
 	}
@@ -165,6 +174,9 @@ func aboutHost(s Subject, a doctor.Assessment, now time.Time) []string {
 		}
 	}
 	all := []string{fmt.Sprintf("%s (%v) %s.", s.Name, s.Host, state)}
+	if h.Site != "" {
+		all = append(all, "It is in the site "+h.Site+".")
+	}
 	var roles []string
 	services := map[string][]string{}
 	for _, service := range a.Services {

@@ -33,11 +33,22 @@ function duties() {
   return active;
 }
 
+// groups returns the rows of the hosts by site. Hosts without a site come last.
+function groups(hosts, active) {
+  if (!model.state.sites) return h('tbody', hosts.map(host => row(host, active)));
+  return [...model.state.sites, {}].map(site => {
+    const own = hosts.filter(host => host.site === site.name);
+    return own.length > 0 && h('tbody', { id: 'site-' + (site.name || '') },
+      h('tr.site', h('th', { scope: 'rowgroup', colspan: 5 }, h('span.name', site.name ? `Site ${site.name}` : 'No site'), site.outlook && h('p.note', site.outlook.join(' ')))),
+      own.map(host => row(host, active)));
+  });
+}
+
 function table(hosts, active) {
   const [shown, more] = shortened('hosts', hosts, firstHosts);
   return h('section.card.hosts', { 'aria-label': 'Hosts' }, h('table',
     h('thead', h('tr', ['Host', 'Status', 'Active for', 'Version', 'Last contact'].map(name => h('th', name)))),
-    h('tbody', shown.map(host => row(host, active)))), more);
+    groups(shown, active)), more);
 }
 
 // measured returns the kind and the words for what a test found on a link.
@@ -63,7 +74,7 @@ function grid(hosts) {
     for (const [to, hears] of Object.entries(from.hearing || {})) if (!hears) for (const end of [from.address, to]) faults.set(end, faults.get(end) + 1);
   }
   const shown = hosts.toSorted((a, b) => faults.get(b.address) - faults.get(a.address)).slice(0, mostInGrid)
-    .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+    .sort((a, b) => (a.site || '~').localeCompare(b.site || '~') || a.name.localeCompare(b.name, 'en', { numeric: true }));
   const dense = shown.length > mostWithWords;
   const { running, error, measured: at } = model.network || {};
   return card('network', 'Network', h('button.action', { 'data-measure': true, 'aria-busy': String(Boolean(running)) }, running ? 'Measuring …' : 'Measure'),
@@ -78,7 +89,7 @@ function grid(hosts) {
 
 export function hosts() {
   const active = duties();
-  const found = model.state.hosts.filter(host => matches([host.name, host.address, host.version, host.status, ...active.get(host.name)]));
+  const found = model.state.hosts.filter(host => matches([host.name, host.address, host.site, host.version, host.status, ...active.get(host.name)]));
   if (found.length === 0) return notFound('host');
   const parts = [table(found, active), found.length > 1 && grid(found)];
   return found.length > mostWithWords ? parts.reverse() : parts; // below a long table, nobody would find the grid
