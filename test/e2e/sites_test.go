@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -102,7 +101,7 @@ func TestReadsNearFirst(t *testing.T) {
 	needs.OnlySoak(t)
 	parallel(t)
 	with := combination{roles: make([]role, 3), voters: []int{1, 2, 3}, sites: []string{"fra", "ams", "par"}}
-	d := newDatabases(t, 1, with, func(t *testing.T, l *lab, number int) dataServer { return withReads{newCluster(t, l, number)} }, "")
+	d := newDatabases(t, 1, with, postgresServer, "")
 	d.firstStart(t)
 	reads := func(asking *host, want ...*host) {
 		t.Helper()
@@ -128,11 +127,4 @@ func TestReadsNearFirst(t *testing.T) {
 	reads(one, three)
 	d.bootSite(t, "ams")
 	reads(two, two)
-}
-
-// withReads is a server whose database has the read name db-read.
-type withReads struct{ dataServer }
-
-func (s withReads) block() string {
-	return strings.Replace(s.dataServer.block(), "{", "{read: db-read, ", 1)
 }
