@@ -137,6 +137,7 @@ func (l *loader) finish(file tree.Place) {
 	l.checkDuties(c)
 	l.checkExemptions(c)
 	l.checkExclusive(c)
+	l.checkShapeHasSite(c)
 	l.checkSharedUnits(c)
 	l.checkDatabaseKeys(c)
 	l.checkPorts(c)

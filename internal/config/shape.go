@@ -25,3 +25,13 @@ func (l *loader) checkShape(v tree.Value, d *Database) {
 		l.Problem(v.KeyAt, v.Key, "with zones, a commit waits for a replica in another site, and with synchronous: 0 for none: remove one of them")
 	}
 }
+
+// checkShapeHasSite finds a database that goes by sites, on a host that is in none.
+func (l *loader) checkShapeHasSite(c *Config) {
+	for i, a := range c.Aliases {
+		if d := c.Duty(a.Name); c.Site == "" && d != nil && d.Database != nil && d.Database.Sites != catalog.NoShape {
+			kind := d.Database.Kind
+			l.Problem(l.aliasAt[i].Get(kind).Get("sites").Place, "alias."+kind+".sites", "needs the site of this host: add a line such as `site: fra` beside host")
+		}
+	}
+}

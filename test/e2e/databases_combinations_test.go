@@ -54,6 +54,7 @@ type combination struct {
 	roles                []role   // of the hosts with data
 	voters               []int    // the numbers of the hosts that vote
 	sites                []string // of all hosts, see lab.place; nil: one plain network
+	shape                string   // the key sites
 	strict               bool
 	restores, lostVoters bool
 	lossyDisks           bool // a power failure drops what was not synced
@@ -80,7 +81,7 @@ func combine(seed uint64) combination {
 
 // keys returns what the block of a host begins with.
 func (c combination) keys(host int) string {
-	return either(c.strict, "strict: true, ") + c.roles[host].String()
+	return either(c.strict, "strict: true, ") + either(c.shape != "", "sites: "+c.shape+", ") + c.roles[host].String()
 }
 
 func (r role) String() string {
@@ -106,7 +107,8 @@ func either(is bool, text string) string {
 // confirmers returns for how many replicas the commits of a primary can wait.
 func (c combination) confirmers(primary int) (n int) {
 	for i, r := range c.roles {
-		if i != primary && !r.asynchronous {
+		fitsShape := c.shape == "" || (c.sites[i] != c.sites[primary]) == (c.shape == "zones")
+		if i != primary && !r.asynchronous && fitsShape {
 			n++
 		}
 	}

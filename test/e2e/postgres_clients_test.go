@@ -75,10 +75,7 @@ func (w *writers) write(ctx context.Context, server dataServer, ns, addr string,
 		if time.Sleep(pause); w.shun.Load() == addr {
 			continue
 		}
-		w.mu.Lock()
-		w.last++
-		n := w.last
-		w.mu.Unlock()
+		n := w.next()
 		began := time.Now()
 		trying, cancel := context.WithTimeout(ctx, time.Second)
 		var err error
@@ -107,6 +104,14 @@ func (w *writers) write(ctx context.Context, server dataServer, ns, addr string,
 	if c != nil {
 		c.close()
 	}
+}
+
+// next returns a number that no row has.
+func (w *writers) next() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.last++
+	return w.last
 }
 
 // rows returns all rows that were confirmed.

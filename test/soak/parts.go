@@ -38,7 +38,8 @@ var (
 		TestLongCopy TestOldCopies TestPrimaryOnFullDisk TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestPostgresAccess TestPostgresLocked TestPostgresLostDuringLock
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestFullForClients TestStatusOfDatabase TestCloudPostgres TestServerUnits TestServerEndings`)
-	namedTests = slices.Concat(diskTests, followTests, originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults TestKubernetes"))
+	shapeTests = words("TestZones TestRecoveryDrill")
+	namedTests = slices.Concat(shapeTests, diskTests, followTests, originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults TestKubernetes"))
 )
 
 // parts has the parts in the order in which make soak runs them. CONTRIBUTING.md says which of them a change concerns.
@@ -158,9 +159,9 @@ var parts = []part{
 		},
 	},
 	{
-		name: "databases", summary: "databases on real hosts: copies, settings, pools, systemd, a recovered arbiter",
+		name: "databases", summary: "databases on real hosts: copies, settings, pools, systemd, a recovered arbiter, sites",
 		downloads: [][]string{morePackages}, servers: mysql,
-		steps: []step{{packages: e2e, only: databaseTests, flags: words("-parallel 4")}},
+		steps: []step{{packages: e2e, only: databaseTests, flags: words("-parallel 4")}, {packages: e2e, only: shapeTests, flags: words("-v")}},
 	},
 	{
 		name: "planned-work", summary: "moves, restarts and new keys of databases under a writer; from Patroni and back, and moves beside it",

@@ -33,6 +33,8 @@ func (c Candidate) Word() string {
 		return "drained"
 	case c.HeldBack && !c.Broken:
 		return "held for move"
+	case c.Remote && c.Role == Inactive:
+		return "other site"
 	case c.Reserved && c.Role == Inactive:
 		return "never takes over"
 	case c.Frozen:

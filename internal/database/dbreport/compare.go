@@ -52,7 +52,7 @@ var (
 	awaitsPromotion = Define[choice](problem.Row{
 		Code: "awaits-promotion", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
 		Explains: []problem.Code{empty.Code, problem.Unfollowing.Code, problem.Behind.Code},
-		Title:    "only hosts with takes-over: false have the data of {alias}",
+		Title:    "only hosts that do not take over by themselves have the data of {alias}",
 		Remedy:   "Unless the data of another host can come back, run on {where}: mrkmctl promote {alias}",
 	})
 	awaitsCopy = Define[problem.OfReplicas](problem.Row{
@@ -190,7 +190,7 @@ func Compare(alias string, hosts Hosts) []problem.Problem {
 // neededPromotion returns the problem of a database whose data are left only on hosts that never
 // take over by themselves. A silent host may still have data, so it prevents that conclusion.
 func (hosts Hosts) neededPromotion(alias string) List {
-	mayTakeOver := func(h Host) bool { return !h.Reserved && h.Summary.Role != RoleEmpty }
+	mayTakeOver := func(h Host) bool { return !h.Reserved && !h.Remote && h.Summary.Role != RoleEmpty }
 	withData := hosts.withRole(RoleHalted, RoleReplica)
 	if len(withData) == 0 || slices.ContainsFunc(hosts, mayTakeOver) || len(hosts.withRole(RoleTakingOver)) > 0 {
 		return nil

@@ -264,8 +264,8 @@ type Host struct {
 	Died         time.Time
 	// Overwrites reports that a copy deletes the present data.
 	Overwrites bool
-	// Reserved reports that the host never takes over by itself.
-	Reserved bool
+	// Reserved reports that the host never takes over by itself. Remote reports that it does not because of its site.
+	Reserved, Remote bool
 	// Serves reports that the host still publishes that clients are served there.
 	Serves bool
 	// Paused reports that an operator has paused the database there.
@@ -417,6 +417,7 @@ func (h Host) primaryProblems(alias string) (all List) {
 	replicas := problem.OfReplicas{Alias: alias, Peers: d.Others}
 	all.Add(d.IsOnlyCopy(), problem.CatchingUp.With(replicas))
 	all.Add(d.isAlone(), problem.OnlyCopy.With(replicas).Because(d.Unsent))
+	all.Add(d.MissesZones() && !d.isAlone(), oneSite.With(problem.OfAlias{Alias: alias}))
 	all.Add(d.Needed, problem.StaysNeeded.With(replicas))
 	all.Add(d.CommitsWait(), h.blockedProblem(alias))
 	all.Add(d.Unsent.Any() && !d.CommitsWait(), sendsNothing.With(detail(d.Unsent.String())).Because(d.Unsent))

@@ -47,7 +47,7 @@ func (s *step) trackNewcomers() {
 
 // mayBeAdmitted reports whether a replica is outside the sync group, and commits may wait for it.
 func (s *step) mayBeAdmitted(host netip.Addr) bool {
-	isWanted := s.cfg.Synchronous > 0 && !s.isUnwanted(host)
+	isWanted := s.cfg.Synchronous > 0 && !s.isUnwanted(host) && !s.isSpare(host)
 	return isWanted && s.isStreaming(host) && !s.Lease.Topology.newest().Has(host)
 }
 

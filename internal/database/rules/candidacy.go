@@ -32,6 +32,7 @@ const (
 	ObstaclePaused                    // during a pause, no server becomes the primary
 	ObstacleNotAdopted                // no adopted data are known
 	ObstacleManualPromotion           // only an operator promotes this host
+	ObstacleRemote                    // only an operator moves the primary to its site
 	ObstacleOutsideSyncGroup          // hosts with newer data go first
 )
 
@@ -48,7 +49,9 @@ func (s State) Obstacle(cfg Config, now time.Time, c Candidacy) Obstacle {
 		return NoObstacle
 	case s.needsManualPromotion(cfg, c.Topology):
 		return ObstacleManualPromotion
-	case s.isOutsideSyncGroup(cfg.Self, c.Rivals) && s.isWithinHeadStart(now):
+	case s.leavesSite(cfg, c.Topology):
+		return ObstacleRemote
+	case s.isOutsideSyncGroup(cfg.Self, c.Rivals) && s.isWithinHeadStart(now) && !s.IsSecondChoice(cfg):
 		return ObstacleOutsideSyncGroup
 	}
 	return NoObstacle

@@ -3,6 +3,8 @@ package rules
 import (
 	"net/netip"
 	"time"
+
+	"murakumo/internal/core/catalog"
 )
 
 // This file has what the rules take as given: the configuration, the situation and the limits.
@@ -22,6 +24,9 @@ type Config struct {
 	Strict bool
 	// ManualPromotionOnly reports that this host takes over only on an operator's order (takes-over: false).
 	ManualPromotionOnly bool
+	// Site is that of this host; "": none. Shape is the key sites. See sites.go.
+	Site  string
+	Shape catalog.Shape
 	// StartsEmpty reports that the product needs no data to start, so an empty server can be adopted.
 	StartsEmpty bool
 }
@@ -30,6 +35,8 @@ type Config struct {
 type Situation struct {
 	// Hosts are the other data hosts in the cluster's table, ascending.
 	Hosts []Peer
+	// SiteOf returns the site of any host, also of one that the table lacks; "": none is known. It may be nil.
+	SiteOf func(netip.Addr) string
 	// Silent are the hosts that have sent nothing for a moment. They may have lost power, although
 	// the table still has them as alive.
 	Silent []netip.Addr

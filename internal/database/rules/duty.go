@@ -92,6 +92,7 @@ func (s *step) conclude() {
 	s.endNeedlessOrders()
 	s.trackStream()
 	s.trackKnownSyncGroup()
+	s.trackSites()
 	s.retakeIfLeaseIsNew()
 	s.alertOrphanedCommits()
 	for i, effect := range s.effects {

@@ -123,7 +123,10 @@ type (
 	// LossAccepted lets the waiting takeover go on without the reports that it lacks.
 	LossAccepted struct{}
 	// PromotionOrdered lets this host take over once, and gives up the data of the lost hosts.
-	PromotionOrdered struct{ Lost []netip.Addr }
+	PromotionOrdered struct {
+		Lost []netip.Addr
+		For  time.Duration // how long it is valid; 0: promotionTimeout
+	}
 	// PromotionCanceled withdraws PromotionOrdered.
 	PromotionCanceled struct{}
 	// PromiseLowered confirms the synchronous and strict of this primary (rule 31, keep the promise).

@@ -65,7 +65,7 @@ func (s *step) soloGroup() database.SyncGroup { return s.groupWith(nil) }
 
 // isAsynchronous reports whether commits never wait for a host.
 func (s *step) isAsynchronous(host netip.Addr) bool {
-	return slices.Contains(s.env.Asynchronous, host)
+	return slices.Contains(s.env.Asynchronous, host) || s.isRemoteReplica(host)
 }
 
 // withoutAsynchronous returns the hosts for which commits may wait.

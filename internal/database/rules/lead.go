@@ -169,14 +169,14 @@ func (s *step) maintainSyncGroup() {
 }
 
 // isTopologyOutdated reports whether writeTopology would add data hosts or lineage that the stored
-// topology lacks, or remove a data host.
+// topology lacks, remove a data host, or change the site.
 func (s *step) isTopologyOutdated() bool {
 	t, own := s.Lease.Topology, s.Data.History
 	hostsDiffer := !slices.Equal(s.dataHosts(), t.DataHosts)
 	lacksLoss := s.Data.Watermark.Lineage.Loss > t.lineage().Loss
 	lacksReset := s.Data.Watermark.Lineage.Resets > t.Lineage.Resets
 	lacksPromotion := own.Timeline == t.Timeline && !t.Lineage.has(own)
-	return hostsDiffer || lacksLoss || lacksReset || lacksPromotion
+	return hostsDiffer || t.Home != s.dueHome(t) || lacksLoss || lacksReset || lacksPromotion
 }
 
 // syncGroupSet handles the result of SetSyncGroup. If the server goes on confirming commits alone,

@@ -104,9 +104,11 @@ func (l Lineage) sinceReplacement() Lineage {
 // trimmed returns the lineage without its oldest promotions, if it has more than maxPromotions. The
 // promotion of the local data stays, because many later promotions can have failed. So does the one
 // before it: the replicas have that until they follow, and a takeover may need their reports.
-func (l Lineage) trimmed(local database.History) Lineage {
+func (l Lineage) trimmed(local database.History) Lineage { return l.trimmedTo(maxPromotions, local) }
+
+func (l Lineage) trimmedTo(most int, local database.History) Lineage {
 	mayGo := func(p Promotion) bool { return p != promotionOf(local) && p.Timeline != local.LastFork().Timeline }
-	for len(l.Promotions) > maxPromotions {
+	for len(l.Promotions) > most {
 		oldest := max(0, slices.IndexFunc(l.Promotions, mayGo))
 		l.Forgotten = max(l.Forgotten, l.Promotions[oldest].Timeline)
 		l.Promotions = slices.Delete(slices.Clone(l.Promotions), oldest, oldest+1)

@@ -24,13 +24,13 @@ func (s *step) wantedSyncGroup() database.SyncGroup {
 			present = append(present, p)
 		}
 	}
-	wanted := s.groupWith(s.withoutLagging(s.withoutUnwanted(present)))
+	wanted := s.groupWith(s.bySite(s.withoutUnwanted(present), s.withoutLagging))
 	switch {
-	case !s.cfg.Strict || wanted.Acks >= min(newest.Acks, s.cfg.Synchronous):
+	case !s.cfg.Strict || wanted.Acks >= min(newest.Acks, s.cfg.Synchronous) && !s.givesUpZones(wanted):
 		return wanted
-	case slices.ContainsFunc(newest.Without(s.cfg.Self), s.isAsynchronous):
-		// A member has become asynchronous when its daemon restarted.
-		return s.groupWith(s.withoutAsynchronous(s.otherHosts()))
+	case slices.ContainsFunc(newest.Without(s.cfg.Self), s.isAsynchronous), s.givesUpZones(newest):
+		// A daemon has restarted with another file.
+		return s.strictGroup()
 	}
 	return newest // commits wait, or a member that differs confirms them
 }

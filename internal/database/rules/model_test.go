@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/database"
 	"murakumo/internal/database/modelserver"
 	"murakumo/internal/testkit/needs"
@@ -71,6 +72,7 @@ type model struct {
 	slowUntil time.Time
 
 	roles
+	layout
 	products
 	paused bool
 	images bool // new hosts have the data of an image
@@ -112,6 +114,8 @@ func (m *model) fail(format string, args ...any) {
 func (m *model) reset(seed uint64, n, synchronous int) {
 	pcg, r, log, flaw := m.pcg, m.r, m.log, m.flaw
 	*m = model{pcg: pcg, r: r, log: log, flaw: flaw, n: n, rule: Config{Synchronous: synchronous}, now: time.Unix(1e9, 0)}
+	hasShape := seed&withShapes != 0
+	seed &^= withShapes
 	m.pcg.Seed(seed, 1)
 	m.products = productsOf(seed)
 	m.replaces = seed&withReplacements != 0
@@ -185,6 +189,9 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 	if m.weaker = seed&withWeakerFiles != 0; m.weaker {
 		m.makePromise()
 	}
+	if hasShape {
+		m.place()
+	}
 	m.earlier = m.topology
 	m.lease, m.holder, a.lease, a.takes = 1, 0, 1, true
 	a.inbox = []Event{Polled{m.servers.Poll(0)}, m.activate(0)}
@@ -245,6 +252,8 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 			}
 		}
 		switch i, what := m.r.IntN(n), m.r.IntN(12); {
+		case m.rule.Shape == catalog.DisasterRecovery && m.chance(150):
+			m.moveTo(i)
 		case seed&withReplacements != 0 && m.chance(150):
 			m.restoreAndReplace(i)
 		case seed&withLateApply != 0 && m.chance(200):
@@ -316,7 +325,11 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		}
 		m.repeatReplacement()
 		m.repairUnable()
-		if m.settled() || m.failure != "" {
+		if m.settled() {
+			m.loseSite()
+			return m.failure
+		}
+		if m.failure != "" {
 			return m.failure
 		}
 	}

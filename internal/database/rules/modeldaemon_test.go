@@ -13,7 +13,7 @@ import (
 // advance lets a daemon take one event, or notice the time.
 func (m *model) advance(i int, ev Event) {
 	h := &m.hosts[i]
-	at := Situation{Paused: h.paused}
+	at := Situation{Paused: h.paused, SiteOf: m.siteOf}
 	for j := range m.n {
 		if j != i && h.met[j] {
 			at.Hosts = append(at.Hosts, Peer{modelserver.Addr(j), m.linked(i, j) && m.hosts[j].state == running})
@@ -138,6 +138,7 @@ func (m *model) release(i int) {
 
 // store stores a topology in the arbiter.
 func (m *model) store(n Topology) {
+	m.checkHome(n)
 	if m.chance(2) {
 		m.earlier = m.topology
 	}

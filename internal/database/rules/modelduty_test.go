@@ -32,6 +32,7 @@ type simDuty struct {
 func (m *model) configOf(i int) Config {
 	cfg := m.rule
 	cfg.Self = modelserver.Addr(i)
+	cfg.Site = m.sites[i]
 	cfg.ManualPromotionOnly = m.reserved[i]
 	return m.weaken(i, cfg)
 }
@@ -39,7 +40,7 @@ func (m *model) configOf(i int) Config {
 func (m *model) candidacyOf(i int) Candidacy {
 	c := Candidacy{Topology: m.topology, Paused: m.obedient && m.hosts[i].paused}
 	for j := range m.n {
-		if j != i && m.hosts[i].met[j] && !m.reserved[j] {
+		if j != i && m.hosts[i].met[j] && !m.reserved[j] && !m.hosts[j].step.AwaitsMove(m.configOf(j)) {
 			isAlive := m.linked(i, j) && m.hosts[j].state == running
 			c.Rivals = append(c.Rivals, Peer{Host: modelserver.Addr(j), Alive: isAlive})
 		}
@@ -70,7 +71,7 @@ func (m *model) isLeaseFree() bool {
 // and after the faults only if nothing else helps.
 func (m *model) mayTake(i int) bool {
 	h := &m.hosts[i]
-	if m.obstacleOf(i) == ObstacleManualPromotion && (!m.calm && m.chance(100) || m.calm && m.needsOperator()) {
+	if o := m.obstacleOf(i); (o == ObstacleManualPromotion || o == ObstacleRemote) && (!m.calm && m.chance(100) || m.calm && !m.unaided && m.needsOperator()) {
 		m.promoteHost(i, nil)
 	}
 	obstacle := m.obstacleOf(i)
@@ -90,6 +91,7 @@ func (m *model) grantLease(i int) {
 	m.version++
 	m.holder = i
 	m.hosts[i].lease = m.lease
+	m.ordered[i] = m.now.Before(m.hosts[i].duty.promotedUntil)
 	m.logf("%d has the lease, token %d", i, m.lease)
 }
 
@@ -190,6 +192,7 @@ func (m *model) promoteHost(i int, lost []netip.Addr) {
 	h := &m.hosts[i]
 	if h.step.RefusePromotion() == NoRefusal {
 		h.duty.promotedUntil = m.now.Add(time.Minute)
+		m.ordered[i] = true
 		m.advance(i, PromotionOrdered{Lost: lost})
 	}
 }
@@ -200,7 +203,7 @@ func (m *model) promoteHost(i int, lost []netip.Addr) {
 func (m *model) giveUpLostHosts(i int) {
 	h := &m.hosts[i]
 	missing := h.step.Wait.Missing
-	if !m.calm || missing == nil || h.step.Phase != TakingOver {
+	if !m.calm || m.unaided || missing == nil || h.step.Phase != TakingOver {
 		return
 	}
 	var lost []netip.Addr

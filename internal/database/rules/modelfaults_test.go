@@ -265,7 +265,7 @@ const withImages = 3 << 32
 
 // retire removes a host for ever, and its records.
 func (m *model) retire(i int) {
-	if !m.hosts[i].Member || m.confirmers(nobody) <= m.rule.Synchronous+1 || m.isNeeded(i) {
+	if !m.hosts[i].Member || m.confirmers(nobody) <= m.rule.Synchronous+1 || m.isNeeded(i) || m.isNeededBySite(i) {
 		return
 	}
 	m.release(i)

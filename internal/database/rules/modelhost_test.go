@@ -99,6 +99,7 @@ func (m serverWorld) Confirmed(i int) {
 	if p.Log.Timeline() < m.replacedAt { // the operator was told that these writes are given up
 		return
 	}
+	m.checkConfirmers(i)
 	if m.rule.Strict && p.Group.Acks < min(m.rule.Synchronous, m.always) {
 		m.fail("host %d confirms with the group %v, and should wait", i, p.Group)
 	}

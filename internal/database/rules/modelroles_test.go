@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/database"
 	"murakumo/internal/database/modelserver"
 )
@@ -89,7 +90,7 @@ func (m *model) needsOperator() bool {
 		}
 	}
 	for i, h := range m.hosts[:m.n] {
-		mayTake := !m.reserved[i] && i != m.unable && h.step.Phase != NeedsOperator
+		mayTake := !m.reserved[i] && m.obstacleOf(i) != ObstacleRemote && i != m.unable && h.step.Phase != NeedsOperator
 		counts := h.isComplete() && h.step.Data.Assessment.Grade == Intact
 		canFetch := newestHost != nobody && h.Log.Len >= m.hosts[newestHost].Deleted
 		if mayTake && counts && canFetch && h.Log.History(h.Log.Len).ContinuedBy(newest) && !m.hasDiverged(i, newestHost) {
@@ -111,5 +112,8 @@ func (m *model) confirmers(primary int) (n int) {
 
 // isGroup reports whether a primary has the group that the files ask for.
 func (m *model) isGroup(g database.SyncGroup, primary int) bool {
+	if m.rule.Shape != catalog.NoShape {
+		return m.isGroupOfShape(g, primary)
+	}
 	return len(g.Hosts) == 1+m.confirmers(primary) && !slices.ContainsFunc(g.Hosts, func(h netip.Addr) bool { return modelserver.HostOf(h) != primary && m.async[modelserver.HostOf(h)] })
 }

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 )
@@ -38,6 +39,9 @@ type PromotionOrder struct {
 
 func (p PromotionOrder) isValid(now time.Time) bool { return now.Before(p.Until) }
 
+// hasPromotionOrder reports whether an order was valid at the latest step.
+func (s State) hasPromotionOrder() bool { return !s.Orders.Promotion.Until.IsZero() }
+
 // adopt handles the order to make the local data the database. A backup lacks what the other hosts
 // have confirmed since, so adopting one accepts that loss. It also counts as an order to promote
 // this host, because Orders.Adopted ends at once for a database that is known.
@@ -55,7 +59,7 @@ func (s *step) adopt(ev Adopted) {
 }
 
 func (s *step) orderPromotion(ev PromotionOrdered) {
-	s.Orders.Promotion = PromotionOrder{Until: s.now.Add(promotionTimeout), Lost: ev.Lost}
+	s.Orders.Promotion = PromotionOrder{Until: s.now.Add(cmp.Or(ev.For, promotionTimeout)), Lost: ev.Lost}
 }
 
 // lostHosts returns the hosts that an operator has given up, or nil.

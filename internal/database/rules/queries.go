@@ -29,7 +29,7 @@ func (s State) EffectiveSyncGroup() database.SyncGroup {
 
 // Unready returns why this host would probably fail to take over, or "". Other hosts go first then.
 func (s State) Unready(cfg Config) string {
-	leftOutOnPurpose := cfg.Asynchronous || s.LateBy() > 0
+	leftOutOnPurpose := cfg.Asynchronous || s.IsSecondChoice(cfg) || s.LateBy() > 0
 	switch {
 	case s.Phase != Replica || !s.hasOurData():
 		return ""

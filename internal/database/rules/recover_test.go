@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -102,10 +103,16 @@ func TestTopologyHasRoom(t *testing.T) {
 	for timeline := range uint64(2 * maxPromotions) {
 		n.Lineage = n.Lineage.merge(Lineage{[]Promotion{{1<<32 + timeline, database.Position{Timeline: 1 << 32, Offset: 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32, 1 << 32, 1 << 16}).trimmed(database.History{})
 	}
-	for i := range long {
-		n = n.with(database.SyncGroup{Hosts: slices.Delete(slices.Clone(long), i, i+1), Acks: 4})
-		if b, err := json.Marshal(n); err != nil || len(b) > lease.MaxData {
-			t.Fatalf("%d bytes, and a lease has room for %d: %v", len(b), lease.MaxData, err)
+	inSite, fewer := n, n
+	inSite.Home = Home{Site: strings.Repeat("a", 63), Shape: 2}
+	fewer.Home, fewer.DataHosts = inSite.Home, long[1:]
+	for _, n := range []Topology{n, inSite, fewer} {
+		n.Lineage = n.Lineage.trimmedTo(n.roomForPromotions(), database.History{})
+		for i := range n.DataHosts {
+			n = n.with(database.SyncGroup{Hosts: slices.Delete(slices.Clone(n.DataHosts), i, i+1), Acks: 4})
+			if b, err := json.Marshal(n); err != nil || len(b) > lease.MaxData {
+				t.Fatalf("%d bytes, and a lease has room for %d: %v", len(b), lease.MaxData, err)
+			}
 		}
 	}
 	a, b := database.SyncGroup{Hosts: all[:3], Acks: 1}, database.SyncGroup{Hosts: all[2:], Acks: 2}

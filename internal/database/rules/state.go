@@ -249,6 +249,8 @@ type TakeoverState struct {
 
 // PrimaryState lives from a promotion through the phases Primary and Leaving.
 type PrimaryState struct {
+	// SpansSites reports that each commit waits for a replica in another site.
+	SpansSites bool
 	// SyncGroup is the group that commits are known to wait for, or UnknownSyncGroup.
 	SyncGroup      database.SyncGroup
 	SyncGroupSince time.Time

@@ -121,6 +121,7 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.Acks = group.Acks
 	d.Faults.SyncGroup = s.AsPrimary.SyncFault
 	d.Strict = cfg.Strict
+	s.summarizeSites(cfg, d)
 	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
 	d.StoredGroups = slices.Clone(s.Lease.Topology.SyncGroups)
 	d.NoWrites = s.Server.NoWrites.String()

@@ -80,7 +80,7 @@ func (s *step) requireHosts(hosts []netip.Addr) {
 	}
 }
 
-// beginTakeover enters the phase TakingOver, unless the local data rule that out.
+// beginTakeover enters the phase TakingOver, unless the local data or the site rule that out.
 func (s *step) beginTakeover() {
 	hasClients := s.hasClients()
 	s.Phase = TakingOver
@@ -96,6 +96,8 @@ func (s *step) beginTakeover() {
 		s.refuseTakeover(errSuperseded)
 	case s.Data.SystemID != "" && !s.hasOurData():
 		s.refuseTakeover(whyNotOurs(s.Server))
+	case s.leavesSite(s.cfg, s.Lease.Topology): // the duty has asked with an older topology
+		s.refuseTakeover(errRemote)
 	case hasClients && s.isUnseenPrimary():
 		s.keepUnseenPrimary()
 	case s.canKeepRunningPrimary():
@@ -253,11 +255,11 @@ func (s *step) groupsAfterPromotion(reports []PositionReceived) []database.SyncG
 	for _, r := range reports {
 		replicas = append(replicas, Peer{Host: r.Host})
 	}
-	replicas = s.withoutUnwanted(replicas)
-	if s.cfg.Strict && len(replicas) < s.cfg.Synchronous && len(s.lostHosts()) == 0 {
-		replicas = s.withoutAsynchronous(s.otherHosts()) // commits wait for them
+	group := s.groupBySite(s.withoutUnwanted(replicas))
+	isWeak := group.Acks < s.cfg.Synchronous || s.missesZones(group)
+	if s.cfg.Strict && isWeak && len(s.lostHosts()) == 0 {
+		group = s.strictGroup()
 	}
-	group := s.groupWith(replicas)
 
 	t := s.Lease.Topology
 	continuesAsBefore := s.hasAllCommits() && group.Equal(t.newest())
@@ -274,7 +276,8 @@ func (s *step) writeTopology(t Topology) {
 		t.Floor.Holders = 0 // its bits stand for the previous list
 	}
 	t.DataHosts = hosts
-	t.Lineage = s.Data.Watermark.Lineage.merge(t.Lineage).trimmed(s.Data.History)
+	t.Home = s.dueHome(t)
+	t.Lineage = s.Data.Watermark.Lineage.merge(t.Lineage).trimmedTo(t.roomForPromotions(), s.Data.History)
 	s.emit(WriteTopology{TaskID: s.startTask(WritingTopology), Topology: t})
 	s.Task.Topology = t
 }
@@ -326,6 +329,7 @@ func (s *step) writeFailed(t Topology, err error) {
 	t.DataHosts = before.DataHosts // so that lead writes changes of these fields again
 	t.Lineage = before.Lineage
 	t.Promise = before.Promise
+	t.Home = before.Home
 	for _, group := range before.SyncGroups {
 		t = t.with(group)
 	}

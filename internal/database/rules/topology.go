@@ -15,6 +15,7 @@ type Topology struct {
 	// Primary is the host of the primary, and Timeline the number of its promotion.
 	Primary  netip.Addr `json:"host,omitzero"`
 	Timeline uint64     `json:"timeline,omitempty"`
+	Home
 	// Token identifies the lease under which the primary got or kept the database. A lease with a
 	// higher token belongs to a host that is still taking over.
 	Token uint64 `json:"token,omitempty"`
@@ -65,6 +66,15 @@ func (t Topology) awaitedHosts(isAvailable func(netip.Addr) bool) []netip.Addr {
 // maxListed is how many hosts all sync groups may list together. The value of the lease has room
 // for these.
 const maxListed = 18
+
+// roomForPromotions returns how many promotions the value of the lease has room for. With the most data hosts,
+// the name of the site takes the place of two.
+func (t Topology) roomForPromotions() int {
+	if t.Site != "" && 2*len(t.DataHosts) >= maxListed {
+		return maxPromotions - 2
+	}
+	return maxPromotions
+}
 
 // with returns the topology with a new newest sync group. If replicas come and go faster than the
 // groups settle, the oldest groups are merged.

@@ -13,6 +13,7 @@ import (
 // Watermark is what a host stores about its data, on the disk of the daemon. It shows whether the
 // data have gone back. Nothing waits for that write, so the stored value can be a few seconds old.
 type Watermark struct {
+	Home // of the latest topology
 	// SystemID identifies the data that were last intact, and RunID the run of their server.
 	// SystemID is "" if this host has never had intact data.
 	SystemID string `json:"system,omitempty"`
@@ -53,6 +54,7 @@ func (s *step) recordTopology(t Topology) {
 	if t.Primary == s.cfg.Self { // its data are those after each reset
 		w.Lineage.Resets = max(w.Lineage.Resets, t.Lineage.Resets)
 	}
+	w.Home = t.Home
 	s.recordLineage(t.lineage())
 	w.Promise = t.promise()
 	if len(t.DataHosts) > 0 {

@@ -81,6 +81,8 @@ func (x *Duty) newDatabase(cfg *config.Database) *Database {
 		Asynchronous:        !cfg.Confirms,
 		Strict:              cfg.Strict,
 		ManualPromotionOnly: !cfg.TakesOver,
+		Site:                x.Config().Site,
+		Shape:               cfg.Sites,
 		StartsEmpty:         product.Of(cfg.Kind).Create == "",
 	}
 	base.runner = runner.NewRunner(runner.RunnerOptions{

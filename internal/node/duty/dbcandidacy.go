@@ -16,8 +16,11 @@ import (
 // This file passes the verdicts of the rules to the duty: whether this host may take over, and
 // whether it is healthy.
 
-// neverTakesOver is the obstacle of a host that only an operator promotes.
-const neverTakesOver = "never takes over (takes-over: false)"
+// The obstacles of a host that only an operator makes the primary.
+const (
+	neverTakesOver = "never takes over (takes-over: false)"
+	inOtherSite    = "takes over only by move or promote (sites: disaster-recovery)"
+)
 
 // describeCandidate adds the database to the situation of the duty. It returns why this host may
 // not take over, or "".
@@ -38,6 +41,8 @@ func (db *Database) describeCandidate(at *failover.Situation) (obstacle string) 
 		return explainNotAdopted(db.name, s)
 	case rules.ObstacleManualPromotion:
 		return neverTakesOver
+	case rules.ObstacleRemote:
+		return inOtherSite
 	case rules.ObstacleOutsideSyncGroup:
 		return "other hosts have newer data and go first"
 	}

@@ -17,7 +17,7 @@ type dbFacts struct{ *dbBase }
 // situation returns the input of a step.
 func (f dbFacts) situation() rules.Situation {
 	view := f.Catalog.View()
-	var at rules.Situation
+	at := rules.Situation{SiteOf: view.SiteOf}
 	if lease := f.Leases.Get(f.name); lease != nil {
 		value, version := lease.Value()
 		at.LeaseVersion = uint64(version)

@@ -174,6 +174,17 @@ func (o Orders) Promote(ctx context.Context, lost []netip.Addr) {
 	o.pass(ctx, "ordered the promotion of this host", rules.PromotionOrdered{Lost: lost})
 }
 
+// AdmitMove lets this host take over for a time although the primary is in another site; 0 ends that.
+func (o Orders) AdmitMove(lasts time.Duration) {
+	switch {
+	case !o.cfg.TakesOver:
+	case lasts > 0:
+		o.runner.Order(rules.PromotionOrdered{For: lasts})
+	default:
+		o.CancelPromotion()
+	}
+}
+
 // CancelPromotion withdraws the order of Promote, if this host has not taken over.
 func (o Orders) CancelPromotion() { o.runner.Order(rules.PromotionCanceled{}) }
 

@@ -15,6 +15,7 @@ type dbPublisher struct {
 	*dbBase
 	config    rules.Config
 	hasReads  bool // the alias for reads was published
+	isRemote  bool
 	isPrimary bool
 	isPartial bool
 	isStrict  bool
@@ -37,6 +38,11 @@ func (p *dbPublisher) publish(s rules.State) {
 		if s.IsYielding() {
 			p.duty.driver.Wake() // it gives the lease to the host with the new data
 		}
+	}
+	if remote := s.AwaitsMove(p.config); remote != p.isRemote {
+		p.isRemote = remote
+		p.Records.SetRemote(p.name, remote)
+		p.duty.driver.Wake() // it publishes whether this host may take over
 	}
 	if s.LagRank() != p.lagRank {
 		p.lagRank = s.LagRank()

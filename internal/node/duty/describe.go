@@ -155,7 +155,7 @@ func (db *Database) describe() *why.Database {
 	s.Behind = s.Behind && s.Unready != ""
 	s.Unready = db.examiner.unready()
 	own := db.runner.State()
-	hasLeftGroup := own.ConfirmsNothing() && !own.AsReplica.Topology.CountsOn(db.runner.Config.Self)
+	hasLeftGroup := (own.ConfirmsNothing() || own.IsSecondChoice(db.runner.Config)) && !own.AsReplica.Topology.CountsOn(db.runner.Config.Self)
 	d := &why.Database{Summary: s, Asynchronous: db.runner.Config.Asynchronous || hasLeftGroup, Discarded: db.server.Discarded()}
 	d.NeedsWait = db.cfg.Kind == "redis"
 	if s.Role == dbreport.RoleReplica {

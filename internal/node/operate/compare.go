@@ -21,7 +21,8 @@ func compareDatabases(cluster *doctor.Cluster) {
 	for _, s := range cluster.Services {
 		var hosts dbreport.Hosts
 		for _, c := range s.Candidates {
-			h := dbreport.Host{Address: c.Address, Name: c.Label(), Reserved: c.Reserved, Silent: true, Gone: c.Status == catalog.Dead || c.IsGone()}
+			h := dbreport.Host{Address: c.Address, Name: c.Label(), Silent: true, Gone: c.Status == catalog.Dead || c.IsGone()}
+			h.Reserved, h.Remote = c.Reserved && !c.Remote, c.Remote
 			if c.Status == catalog.Dead {
 				h.Died = c.Since
 			}

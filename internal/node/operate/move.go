@@ -28,8 +28,15 @@ func (c *Commands) moveFor(ctx context.Context, o control.Order, user string, be
 	if err := c.refusePaused(o.Alias); err != nil {
 		return nil, err
 	}
+	limit := cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime)
+	if named, err := c.member(o.To); err == nil && !o.DryRun {
+		defer c.admitRemote(ctx, c.service(o.Alias), named, limit+moveTime)()
+	}
 	found := c.recheck(ctx, o.Alias)
 	s := c.service(o.Alias)
+	if o.DryRun {
+		s = c.asIfAdmitted(ctx, s, o.To)
+	}
 	if next, skips := unfit.standby(s); skips && o.To == "" {
 		o.To = next.Address.String()
 	}
@@ -54,7 +61,7 @@ func (c *Commands) moveFor(ctx context.Context, o control.Order, user string, be
 		warnings = append(warnings, control.Step{Alias: o.Alias, Text: c.label(target) + " FAILS CLIENTS as the primary: " + fails})
 	}
 	warnings = append(warnings, unfit.warning(o.Alias, target)...)
-	if n, _ := s.Candidate(target); o.DryRun && (warnings != nil || n.Demoted != 0) { // a preview knows only hosts that are ready
+	if n, _ := s.Candidate(target); o.DryRun && (warnings != nil || n.Demoted != 0 || n.Remote) { // a preview knows only hosts that are ready
 		return append([]control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s", from.Label(), c.label(target))}}, warnings...), nil
 	} else if o.DryRun {
 		target, waits := c.preview(ctx, s, from.Address, target, o.To != "")
@@ -63,7 +70,6 @@ func (c *Commands) moveFor(ctx context.Context, o control.Order, user string, be
 	if loss := c.loss(ctx, s, from.Address); loss != "" {
 		return nil, control.Errorf(control.Conflict, "%s would not come back as a replica, so nothing was moved: %s", from.Label(), loss)
 	}
-	limit := cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime)
 	defer c.waiveDemotion(ctx, s, target, limit+moveTime)()
 	if found[target].Fails != "" { // the primary yields only to a host that is ready
 		c.waive(ctx, target, waiveArgs{Alias: o.Alias, Seconds: (limit + moveTime).Seconds(), User: user})
@@ -255,6 +261,9 @@ func (c *Commands) moveEnds(
 	case !target.IsValid() && c.failing(s.Name, found) != "":
 		return refuse("no other host can take over %s: %s. Correct that, or name a host: mrkmctl move %s HOST --force",
 			s.Name, c.failing(s.Name, found), shell.Word(s.Name))
+	case !target.IsValid() && slices.ContainsFunc(s.Candidates, isRemote):
+		return refuse("no other host in the site %s can take over %s. To move it to another site, name a host: mrkmctl move %s %s",
+			from.Site, s.Name, shell.Word(s.Name), shell.Word(s.Select(isRemote)[0].Label()))
 	case !target.IsValid():
 		return refuse("no other host can take over %s; mrkmctl why %s says why", s.Name, shell.Word(s.Name))
 	case !publishes:
@@ -298,7 +307,7 @@ func versionOf(v *catalog.View, host catalog.Owner) uint64 {
 
 // hindrance returns why a host is not ready to take over an alias, and what to do.
 func (c *Commands) hindrance(ctx context.Context, alias string, host roster.Candidate) string {
-	if host.Reserved {
+	if host.Reserved && !host.Remote {
 		return "it never takes over by itself. To make it the primary all the same, run there: mrkmctl promote " + string(shell.Word(alias))
 	}
 	if f, found := c.Assess(ctx).Hindrance(alias, host.Address); found {

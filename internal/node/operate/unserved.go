@@ -137,6 +137,8 @@ type waiveArgs struct {
 	User    string  `json:"user,omitempty"`
 	// Demoted has the reasons to waive in place of that, for a host of any service.
 	Demoted catalog.Demotion `json:"demoted,omitempty"`
+	// Remote waives, in place of that, that the host is in another site than the primary.
+	Remote bool `json:"remote,omitempty"`
 }
 
 func (c *Commands) handleWaive(_ context.Context, from netip.Addr, args waiveArgs) call.Nothing {
@@ -145,6 +147,8 @@ func (c *Commands) handleWaive(_ context.Context, from netip.Addr, args waiveArg
 	case !c.nonces.use(args.Nonce):
 	case args.Demoted != 0:
 		c.Duties.WaiveDemotion(args.Alias, args.Demoted, lasts)
+	case db != nil && args.Remote:
+		db.Orders().AdmitMove(lasts)
 	case db != nil:
 		if args.Seconds > 0 {
 			c.Log.Info("database: a forced move leads to this host, which would fail clients", "alias", args.Alias, "user", args.User, "peer", from)

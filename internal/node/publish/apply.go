@@ -140,6 +140,7 @@ type nameState struct {
 	checks
 	health   failover.Health
 	reads    catalog.Priority    // of an alias for the replicas of a database; 0: it is another one
+	remote   bool                // the primary is in another site, and stays there
 	partial  bool                // the data of this node lack rows
 	strict   bool                // it is in force for those data
 	reached  bool                // its client check succeeds while its health check fails

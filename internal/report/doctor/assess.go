@@ -120,6 +120,7 @@ func Assess(c Cluster) Assessment {
 	x.deafStandbys()
 	x.quorum = x.findQuorum()
 	x.missingVoters()
+	x.shapes()
 	x.orders()
 	x.differences()
 	x.lackingListeners()

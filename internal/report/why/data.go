@@ -71,6 +71,7 @@ func (p *present) sayData() {
 		}
 	} else if n := p.primary(); n != nil {
 		p.sayCommits(n)
+		p.sayShape(n)
 		p.sayBestEffort()
 	}
 }

@@ -303,6 +303,8 @@ func barredWords(c roster.Candidate) string {
 	switch {
 	case c.Drained:
 		return "it is drained"
+	case c.Remote:
+		return "it is in another site than the primary"
 	case c.Reserved:
 		return "it never takes over by itself"
 	case c.Frozen:

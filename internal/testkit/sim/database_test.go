@@ -26,6 +26,8 @@ import (
 //
 // Most stories begin with "the database runs", see [databaseStory.setUp].
 //
+// A comment such as "# sites: fra ams fra" places the hosts in sites, 30 ms apart. It can name four, of which three vote; "-" is no site.
+//
 // In every story, a client writes at the alias once a second. The story fails if a primary ever
 // lacks a commit that was confirmed to the client, unless it says "confirmed commits are lost".
 func TestDatabaseStories(t *testing.T) {
@@ -40,7 +42,7 @@ func TestDatabaseStories(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Test(t, func(t *testing.T) {
-				s := newDatabaseStory(t, sim.NewCluster(t, 3))
+				s := newDatabaseStory(t, clusterOf(t, string(text)))
 				defer s.end()
 				for i, line := range strings.Split(string(text), "\n") {
 					s.place = fmt.Sprintf("%s:%d: %s", file, i+1, line)
@@ -49,6 +51,19 @@ func TestDatabaseStories(t *testing.T) {
 			})
 		})
 	}
+}
+
+// clusterOf returns the hosts of a story.
+func clusterOf(t *testing.T, story string) *sim.Cluster {
+	line := regexp.MustCompile(`(?m)^# sites: (.*)$`).FindStringSubmatch(story)
+	if line == nil {
+		return sim.NewCluster(t, 3)
+	}
+	sites := strings.Fields(line[1])
+	for i := range sites {
+		sites[i] = strings.TrimPrefix(sites[i], "-") // a host without a site
+	}
+	return sim.NewCluster(t, len(sites)).WithSites(30*time.Millisecond, sites...)
 }
 
 // databaseStory is a story under way.
@@ -97,7 +112,7 @@ type arguments struct {
 	text  string
 }
 
-var placeholders = strings.NewReplacer("HOST", `(?P<host>[1-3])`, "TIME", `(?P<time>\S+s)`, "TEXT", `"(?P<text>.*)"`)
+var placeholders = strings.NewReplacer("HOST", `(?P<host>[1-4])`, "TIME", `(?P<time>\S+s)`, "TEXT", `"(?P<text>.*)"`)
 
 // find returns the meaning of a line, and its arguments.
 func find[F any](s *databaseStory, phrases []phrase[F], line string) (meaning F, a arguments) {

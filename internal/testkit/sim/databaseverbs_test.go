@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/database"
+	"murakumo/internal/database/modelserver"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
@@ -26,6 +28,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	}},
 	{"HOST confirms nothing", func(s *databaseStory, a arguments) {
 		editDatabase(a.hosts[0], func(db *config.Database) { db.Confirms = false })
+	}},
+	{"the shape is zones", withShape(catalog.Zones)},
+	{"the shape is disaster recovery", withShape(catalog.DisasterRecovery)},
+	{"HOST lacks the key sites", func(s *databaseStory, a arguments) {
+		editDatabase(a.hosts[0], func(db *config.Database) { db.Sites = catalog.NoShape })
 	}},
 	{"a server needs TIME to stop", func(s *databaseStory, a arguments) { s.Database.StopLingers = a.time }},
 	{"commits are strict", func(s *databaseStory, _ arguments) {
@@ -66,6 +73,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"wait TIME", func(_ *databaseStory, a arguments) { time.Sleep(a.time) }},
 
 	{"HOST dies", func(_ *databaseStory, a arguments) { a.hosts[0].Kill() }},
+	{"the site TEXT dies", func(s *databaseStory, a arguments) {
+		for _, h := range s.Site(a.text) {
+			h.Kill()
+		}
+	}},
 	{"HOST starts", func(_ *databaseStory, a arguments) { a.hosts[0].Start() }},
 	{"HOST loses the files of its daemon", func(_ *databaseStory, a arguments) { a.hosts[0].WipeDisk() }},
 	{"HOST gets a snapshot", func(s *databaseStory, a arguments) { s.restore = s.Database.Snapshot(a.hosts[0]) }},
@@ -262,6 +274,13 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 		return unless(s.Database.Server(a.hosts[0]).Hung, "it was killed")
 	}},
 	{"HOST follows HOST", func(s *databaseStory, a arguments) string { return s.follows(a.hosts[0], a.hosts[1]) }},
+	{"commits on HOST wait for TEXT", func(s *databaseStory, a arguments) string {
+		var got []string
+		for _, member := range s.Database.Server(a.hosts[0]).Group.Without(a.hosts[0].Addr) {
+			got = append(got, strconv.Itoa(modelserver.HostOf(member)+1))
+		}
+		return unless(strings.Join(got, " ") == a.text, "they wait for %q", got)
+	}},
 	{"why on HOST has TEXT", func(s *databaseStory, a arguments) string {
 		got := whyText(s.t, a.hosts[0])
 		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
@@ -335,8 +354,10 @@ func (s *databaseStory) follows(replica, primary *sim.Host) string {
 // the sync group, and no older group counts.
 func (s *databaseStory) setUp() {
 	lines := []string{"the daemons start", "wait 3s", "on 1: adopt", "within 5s 2 follows 1"}
-	if len(s.Hosts[2].File().Duties) > 0 { // otherwise it only votes
-		lines = append(lines, "within 5s 3 follows 1")
+	for i, h := range s.Hosts[2:] {
+		if len(h.File().Duties) > 0 { // otherwise it only votes
+			lines = append(lines, fmt.Sprintf("within 5s %d follows 1", i+3))
+		}
 	}
 	for _, line := range append(lines, "wait 6s", "within 2s 1 confirms commits") {
 		s.tell(line)
@@ -349,6 +370,14 @@ func editDatabase(h *sim.Host, edit func(*config.Database)) {
 		edit(&db)
 		cfg.Duties[0].Database = &db
 	})
+}
+
+func withShape(shape catalog.Shape) func(*databaseStory, arguments) {
+	return func(s *databaseStory, _ arguments) {
+		for _, h := range s.Hosts {
+			editDatabase(h, func(db *config.Database) { db.Sites = shape })
+		}
+	}
 }
 
 func serverFault(change func(*sim.ServerFaults)) func(*databaseStory, arguments) {
