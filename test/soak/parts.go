@@ -38,7 +38,7 @@ var (
 		TestLongCopy TestOldCopies TestPrimaryOnFullDisk TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestPostgresAccess TestPostgresLocked TestPostgresLostDuringLock
 		TestNewAddresses TestDatabaseClients TestPoolBesideDatabase TestFullForClients TestStatusOfDatabase TestCloudPostgres TestServerUnits TestServerEndings`)
-	shapeTests = words("TestZones TestRecoveryDrill")
+	shapeTests = words("TestZones TestRecoveryDrill TestSiteLoss")
 	namedTests = slices.Concat(shapeTests, diskTests, followTests, originalTests, failoverTests, leaseTests, upgradeTests, plannedTests, databaseTests, words("TestCombinations TestRandomFaults TestKubernetes"))
 )
 
@@ -57,6 +57,7 @@ var parts = []part{
 		steps: []step{
 			{packages: words("./internal/database/rules")},
 			{packages: words("./internal/core/lease"), flags: words("-runs 20000")},
+			{packages: words("./internal/core/disaster")},
 			{packages: words("./internal/cluster/arbiter"), only: words("TestHistories")},
 		},
 	},

@@ -20,7 +20,9 @@ import (
 // Options are what an Arbiter needs.
 type Options struct {
 	Self   netip.Addr
-	Voters []netip.Addr
+	Voters []netip.Addr // as configured, see [Arbiter.Seated]
+	// MayStandIn reports that this host votes when it is called, although it is no configured voter.
+	MayStandIn bool
 	// Folder holds the database of a voter. Only voters write there.
 	Folder string
 	// Send sends a message to the daemon at an address. It must not block, and may lose
@@ -50,6 +52,10 @@ type Arbiter struct {
 	asked  map[netip.Addr]asked
 	disks  map[netip.Addr]diskReport
 	read   map[string]remembered
+
+	seating     Seating
+	wanted      []netip.Addr
+	hasReadDisk bool
 }
 
 type incoming struct {
@@ -118,7 +124,10 @@ func offer[T any](c chan<- T, v T) {
 
 // Run runs the voter, if this host is one, until ctx is done. Then it returns nil.
 func (a *Arbiter) Run(ctx context.Context) error {
-	for slices.Contains(a.Voters, a.Self) && ctx.Err() == nil {
+	if !slices.Contains(a.Voters, a.Self) && !a.wasStandIn() {
+		a.awaitCall(ctx)
+	}
+	for ctx.Err() == nil {
 		if err := a.vote(ctx); err != nil {
 			p := a.problemOf(err)
 			a.raised.Replace([]problem.Problem{p})
@@ -129,17 +138,7 @@ func (a *Arbiter) Run(ctx context.Context) error {
 			}
 		}
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-a.requests:
-		case m := <-a.inbox:
-			if m.Greeting != nil && !m.Greeting.Answer { // new voters have to know that this host does not vote
-				a.send(m.from, message{Greeting: &greeting{Answer: true}})
-			}
-		}
-	}
+	return nil
 }
 
 // vote runs the voter until ctx is done or its disk cannot be used.
@@ -163,6 +162,9 @@ func (a *Arbiter) vote(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := errors.Join(v.markStandIn(), a.exchangeSeats(v)); err != nil {
+		return err
+	}
 	db.reserve()
 	tests := make(chan error)
 	testing, endTests := context.WithCancel(ctx)
@@ -178,7 +180,7 @@ func (a *Arbiter) vote(ctx context.Context) (err error) {
 		case <-ctx.Done():
 			return nil
 		case now := <-ticker.C:
-			if err = v.tick(); err == nil && now.Sub(looked) >= time.Second {
+			if err = errors.Join(v.tick(), a.exchangeSeats(v)); err == nil && now.Sub(looked) >= time.Second {
 				looked = now
 				a.setFault(v.fault())
 				a.noteVoting(v.isVoter() && v.fault() == "")
@@ -236,7 +238,7 @@ func (a *Arbiter) Votes() bool {
 // setFault records why the voter of this host does not vote; "": it does.
 func (a *Arbiter) setFault(why string) {
 	a.raised.Clear(problem.VoterDamaged.With(problem.VoterFile{}))
-	a.raised.Report(why != "", problem.VoterFails.With(problem.Detail{Detail: why}))
+	a.raised.Report(why != "" && slices.Contains(a.Seated(), a.Self), problem.VoterFails.With(problem.Detail{Detail: why}))
 }
 
 // problemOf returns the problem of a voter that has ended with an error.

@@ -131,7 +131,7 @@ func (a *Arbiter) mayAnswer(voter netip.Addr) bool {
 func (a *Arbiter) Works() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return time.Since(a.worked) < worksFor && !lacksDisks(a.Voters, a.disks, time.Now())
+	return time.Since(a.worked) < worksFor && !lacksDisks(a.seatingLocked().votersOr(a.Voters), a.disks, time.Now())
 }
 
 // noteWorking records that most voters have answered.
@@ -156,14 +156,15 @@ func (a *Arbiter) Read(ctx context.Context, name string) (lease.Value, lease.Ver
 // poll reads a lease from a majority of the voters. After majorityWithin, or when ctx is done, fewer are enough.
 func (a *Arbiter) poll(ctx context.Context, name string) ([]answer, error) {
 	began, answers := time.Now(), map[netip.Addr]answer{}
-	err := a.ask(ctx, request{Read: name}, a.Voters, func(got answer) bool {
+	voters := a.Seated()
+	err := a.ask(ctx, request{Read: name}, voters, func(got answer) bool {
 		answers[got.from] = got
-		return len(answers) > len(a.Voters)/2 || time.Since(began) >= majorityWithin
+		return len(answers) > len(voters)/2 || time.Since(began) >= majorityWithin
 	})
 	if len(answers) == 0 {
 		return nil, err
 	}
-	if len(answers) > len(a.Voters)/2 {
+	if len(answers) > len(voters)/2 {
 		a.noteWorking()
 	}
 	return slices.Collect(maps.Values(answers)), nil
@@ -173,7 +174,7 @@ func (a *Arbiter) poll(ctx context.Context, name string) ([]answer, error) {
 // is a Swap from a version that never exists.
 func (a *Arbiter) ReadNewest(ctx context.Context, name string) (lease.Value, lease.Version, error) {
 	var newest Lease
-	err := a.ask(ctx, request{Swap: &swap{Name: name, Old: math.MaxUint64 - 1}}, a.Voters, func(got answer) bool {
+	err := a.ask(ctx, request{Swap: &swap{Name: name, Old: math.MaxUint64 - 1}}, a.Seated(), func(got answer) bool {
 		newest = got.Lease
 		return true
 	})
@@ -184,7 +185,7 @@ func (a *Arbiter) ReadNewest(ctx context.Context, name string) (lease.Value, lea
 // it is not; after any other error the value may have been stored, or may still be.
 func (a *Arbiter) Swap(ctx context.Context, name string, old lease.Version, value lease.Value) (lease.Version, error) {
 	swapped := false
-	err := a.ask(ctx, request{Swap: &swap{name, old, value}}, a.Voters, func(got answer) bool {
+	err := a.ask(ctx, request{Swap: &swap{name, old, value}}, a.Seated(), func(got answer) bool {
 		swapped = got.Swapped
 		return true
 	})
@@ -199,17 +200,22 @@ func (a *Arbiter) Swap(ctx context.Context, name string, old lease.Version, valu
 
 // Status returns what each voter answers before ctx is done.
 func (a *Arbiter) Status(ctx context.Context) map[netip.Addr]VoterState {
-	return a.statusOf(ctx, a.Voters, false)
+	return a.statusOf(ctx, a.Seated(), false)
+}
+
+// OwnStatus returns what the voter of this host answers before ctx is done.
+func (a *Arbiter) OwnStatus(ctx context.Context) VoterState {
+	return a.statusOf(ctx, []netip.Addr{a.Self}, false)[a.Self]
 }
 
 // BriefStatus is Status without the leases, which cost a voter much time if there are hundreds.
 func (a *Arbiter) BriefStatus(ctx context.Context) map[netip.Addr]VoterState {
-	return a.statusOf(ctx, a.Voters, true)
+	return a.statusOf(ctx, a.Seated(), true)
 }
 
 // Working returns the voters among these hosts that answer before ctx is done, and vote.
 func (a *Arbiter) Working(ctx context.Context, hosts []netip.Addr) (all []netip.Addr) {
-	asked := slices.DeleteFunc(slices.Clone(a.Voters), func(v netip.Addr) bool { return !slices.Contains(hosts, v) })
+	asked := slices.DeleteFunc(slices.Clone(a.Seated()), func(v netip.Addr) bool { return !slices.Contains(hosts, v) })
 	for voter, s := range a.statusOf(ctx, asked, true) {
 		if s.Votes() {
 			all = append(all, voter)
@@ -235,6 +241,7 @@ func (a *Arbiter) Resign() { a.send(a.Self, message{Request: &request{Resign: tr
 
 var (
 	errNoLeader   = errors.New("the arbiter has no leader")
+	errNoVoter    = errors.New("this host is not a voter; run the command on one of them")
 	errUnfinished = errors.New("it has accepted the request, but the new host does not vote yet: see mrkmctl arbiter")
 )
 
@@ -244,7 +251,7 @@ func (a *Arbiter) Replace(ctx context.Context, old, next netip.Addr) error {
 	whyUnanswered := errNoLeader
 	for {
 		var refusal string
-		err := a.ask(ctx, request{Replace: []netip.Addr{old, next}}, a.Voters, func(got answer) bool {
+		err := a.ask(ctx, request{Replace: []netip.Addr{old, next}}, a.Seated(), func(got answer) bool {
 			refusal = got.Error
 			return true
 		})
@@ -265,7 +272,7 @@ func (a *Arbiter) Replace(ctx context.Context, old, next netip.Addr) error {
 func (a *Arbiter) hasReplaced(ctx context.Context, old, next netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, repeatAfter)
 	defer cancel()
-	states := a.statusOf(ctx, a.Voters, true)
+	states := a.statusOf(ctx, a.Seated(), true)
 	<-ctx.Done()
 	for _, s := range states {
 		has := func(addr netip.Addr) bool {
@@ -281,8 +288,11 @@ func (a *Arbiter) hasReplaced(ctx context.Context, old, next netip.Addr) bool {
 // Recover starts a new arbiter from what this host's voter knows, and returns when it works. The
 // other voters join it.
 func (a *Arbiter) Recover(ctx context.Context) error {
-	if !slices.Contains(a.Voters, a.Self) {
-		return errors.New("this host is not a voter; run the command on one of them")
+	if !slices.Contains(a.Seated(), a.Self) {
+		return errNoVoter
+	}
+	if a.IsAway() {
+		return a.RecoverAway(ctx, nil)
 	}
 	return a.ask(ctx, request{Recover: true}, []netip.Addr{a.Self}, func(got answer) bool {
 		return got.Voter != nil && got.Voter.Leader.IsValid()

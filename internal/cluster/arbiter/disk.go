@@ -50,6 +50,8 @@ type identity struct {
 	Agreed []Member `json:"agreed,omitempty"`
 	// Former is what this voter had before it followed this arbiter. It may be the last copy, until the arbiter sends its own.
 	Former *known `json:"former,omitempty"`
+	// StandIn reports that no file listed this voter when it began.
+	StandIn bool `json:"stand_in,omitempty"`
 }
 
 // database is a disk in a bbolt file.

@@ -18,4 +18,6 @@
 //   - Other hosts become voters by an operator's command (Replace).
 //   - Lost majority. An operator starts a new arbiter from what one voter still knows (Recover).
 //     It has a higher epoch, and the other voters follow the highest epoch.
+//   - Another site. With disaster recovery, the voters follow the primary, and any host with a site can
+//     recover the arbiter. Hosts then vote that no file lists (seats.go).
 package arbiter

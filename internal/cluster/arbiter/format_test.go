@@ -62,7 +62,7 @@ func TestReleasedDatabase(t *testing.T) {
 			t.Errorf("the voter knows %+v", v.table)
 		}
 		// Without a leader, only a recovery applies the last entries.
-		if err := v.recover(); err != nil || v.table.Leases["ledger"].Value.Token <= 1<<20 {
+		if err := v.recover(request{}); err != nil || v.table.Leases["ledger"].Value.Token <= 1<<20 {
 			t.Errorf("recovered %+v (%v)", v.table, err)
 		}
 	})
@@ -74,7 +74,7 @@ func TestRecoverReleasedDatabase(t *testing.T) {
 	if last, err := v.storage.LastIndex(); last != 37 || err != nil || v.table.Leases["ledger"].Value.Token == 0 {
 		t.Errorf("the voter knows %d entries (%v) and %+v", last, err, v.table)
 	}
-	if err := v.recover(); err != nil {
+	if err := v.recover(request{}); err != nil {
 		t.Fatal(err)
 	}
 	l := v.table.Leases["ledger"]

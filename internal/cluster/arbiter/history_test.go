@@ -80,13 +80,15 @@ type fleet struct {
 	random *rand.Rand
 	log    *slog.Logger
 	voters []netip.Addr
-	disks  map[netip.Addr]*memory
-	up     map[netip.Addr]*voter
-	cut    map[[2]netip.Addr]bool
-	loss   float64
-	flight []flying
-	now    int // steps of 10 ms
-	client func(from netip.Addr, r response)
+	// configured are the voters in the files, if the others are stand-ins.
+	configured []netip.Addr
+	disks      map[netip.Addr]*memory
+	up         map[netip.Addr]*voter
+	cut        map[[2]netip.Addr]bool
+	loss       float64
+	flight     []flying
+	now        int // steps of 10 ms
+	client     func(from netip.Addr, r response)
 }
 
 type flying struct {
@@ -111,7 +113,11 @@ func newFleet(t *testing.T, random *rand.Rand, n int) *fleet {
 
 func (f *fleet) boot(a netip.Addr) {
 	f.disks[a].crashed = false
-	v, err := newVoter(a, f.voters, func() []netip.Addr { return nil }, f.disks[a], func() uint64 { return uint64(f.now/100)<<32 | uint64(f.random.Uint32()) }, f.log)
+	listed := f.voters
+	if f.configured != nil {
+		listed = f.configured
+	}
+	v, err := newVoter(a, listed, func() []netip.Addr { return nil }, f.disks[a], func() uint64 { return uint64(f.now/100)<<32 | uint64(f.random.Uint32()) }, f.log)
 	if err != nil {
 		if errors.Is(err, errCrash) {
 			delete(f.up, a)
@@ -292,6 +298,9 @@ func history(t *testing.T, n uint64) (swaps int) {
 	cryptotest.SetGlobalRandom(t, n) // the elections of the Raft library draw their timeouts there
 	random := rand.New(rand.NewPCG(n, 1))
 	f := newFleet(t, random, []int{3, 3, 5}[random.IntN(3)])
+	if n%3 == 0 {
+		f.addStandIns(2)
+	}
 	f.loss = []float64{0, 0.02, 0.2}[f.random.IntN(3)]
 	crashes := []float64{0, 0.002, 0.02}[f.random.IntN(3)]
 	for _, d := range f.disks {
@@ -368,6 +377,9 @@ func history(t *testing.T, n uint64) (swaps int) {
 			c := &call{request: request{Client: 1, Number: number, Swap: &swap{"db", old, lease.Value{Nonce: f.random.Uint64()}}}, start: f.now}
 			calls, asked[c.Swap.Value.Nonce] = append(calls, c), old
 			ask(&c.request)
+		}
+		if f.configured != nil && f.now%300 == 0 {
+			f.wantOtherSeats()
 		}
 		f.faults()
 	}

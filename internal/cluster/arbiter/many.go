@@ -71,7 +71,7 @@ func (a *Arbiter) SwapAll(ctx context.Context, swaps map[string]lease.Swap, repo
 	leader := a.leader
 	a.leader = netip.Addr{} // if it is silent, it gets no further window
 	a.mu.Unlock()
-	a.askAll(ctx, requests, leader, a.Voters, func(answers map[int]answer) {
+	a.askAll(ctx, requests, leader, a.Seated(), func(answers map[int]answer) {
 		stored := map[string]bool{}
 		a.mu.Lock()
 		for i, got := range answers {

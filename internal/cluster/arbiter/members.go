@@ -13,6 +13,27 @@ import (
 
 // The methods of voter in this file let voters find and replace each other.
 
+// findVoters greets the voters that this one lacks, and starts the arbiter or changes its members.
+func (v *voter) findVoters() error {
+	// After a recovery, the leader finds the other voters.
+	members := slices.Collect(maps.Values(v.table.Members))
+	for _, a := range v.voters {
+		if a != v.self && (!v.isVoter() && !v.isStandIn() || v.isLeader() && !slices.Contains(members, a)) {
+			v.greet(a, false)
+		}
+	}
+	switch {
+	case v.raft == nil && !v.isStandIn():
+		return v.agree()
+	case v.isLeader():
+		v.changeMembers()
+		if v.isReseating() {
+			v.reseat()
+		}
+	}
+	return nil
+}
+
 // follow joins an arbiter with a higher epoch than the one that this voter knows.
 func (v *voter) follow(a Identity) error {
 	if v.identity.Arbiter == (Identity{}) && len(v.identity.Agreed) > 0 && identify(v.identity.Agreed) == a {
@@ -23,14 +44,20 @@ func (v *voter) follow(a Identity) error {
 }
 
 func (v *voter) greet(to netip.Addr, answer bool) {
-	g := greeting{ID: v.identity.ID, Voters: v.voters, Answer: answer}
+	g := v.greeting()
+	g.Answer = answer
+	v.send(to, message{Greeting: &g})
+}
+
+func (v *voter) greeting() greeting {
+	g := greeting{ID: v.identity.ID, Voters: v.voters, Seating: v.seating()}
 	if len(v.identity.Agreed) > 0 {
 		g.Agreed = identify(v.identity.Agreed)
 	}
 	if v.isVoter() {
 		g.Members, g.Index = v.table.members(), v.applied
 	}
-	v.send(to, message{Greeting: &g})
+	return g
 }
 
 // meet handles a greeting. known reports whether the sender belongs to our arbiter.
@@ -41,13 +68,18 @@ func (v *voter) meet(from netip.Addr, g greeting, known bool) error {
 	if g.ID == 0 {
 		return nil // not a voter
 	}
+	if err := v.heed(g.Seating); err != nil {
+		return err
+	}
 	v.greetings[from] = greeted{g, v.now}
 	if !g.Answer {
 		v.greet(from, true)
 	}
 	removed := known && v.isVoter() && g.Index > v.applied && !slices.ContainsFunc(g.Members, func(m Member) bool { return m.ID == v.identity.ID })
 	if removed {
-		v.log.Warn("arbiter: this host is no longer a voter", "problem", problem.VoterFails.Code)
+		if g.Seating.At == 0 { // otherwise the voters have followed a primary, and nothing is wrong
+			v.log.Warn("arbiter: this host is no longer a voter", "problem", problem.VoterFails.Code)
+		}
 		return v.begin(v.identity.Arbiter)
 	}
 	return nil
@@ -143,12 +175,17 @@ func (v *voter) meetEarlier(from netip.Addr, g greeting) {
 	}
 }
 
+// isChanging reports whether a change of members may be under way.
+func (v *voter) isChanging() bool {
+	return v.applied < v.raft.BasicStatus().HardState.GetCommit() || len(v.conf.GetVotersOutgoing()) > 0
+}
+
 // changeMembers replaces lost and removed voters, one at a time. Only the leader calls it.
 func (v *voter) changeMembers() {
-	status := v.raft.Status()
-	if v.applied < status.HardState.GetCommit() || len(v.conf.GetVotersOutgoing()) > 0 {
-		return // a change is under way
+	if v.isChanging() {
+		return
 	}
+	status := v.raft.Status()
 	addresses := slices.Collect(maps.Keys(v.greetings))
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	for _, a := range addresses {
@@ -178,7 +215,7 @@ func (v *voter) changeMembers() {
 			}
 			v.log.Info("arbiter: new voter", "peer", a)
 		}
-		change.Context = encode(Member{g.ID, a})
+		change.Context = encode(memberChange{Member: Member{g.ID, a}, Away: v.isReseating()})
 		_ = v.raft.ProposeConfChange(&change) // refused if another change is under way; the next tick tries again
 		return
 	}
@@ -195,6 +232,9 @@ func (v *voter) place(a netip.Addr) (old []uint64, ok bool) {
 		}
 	}
 	slices.Sort(old)
+	if v.isReseating() {
+		return old, ok || len(old) > 0 || slices.Contains(v.wanted, a)
+	}
 	// After a recovery there are fewer voters than configured.
 	few := slices.Contains(v.voters, a) && len(v.conf.GetVoters()) < len(v.voters)
 	return old, ok || len(old) > 0 || few
@@ -233,17 +273,20 @@ func (v *voter) replacesHost() bool {
 // recover starts a new arbiter with this voter alone. The others join it. The disk changes in one step, because it may
 // have the last copy of the leases. Changes count that perhaps no other voter had: a note that is lost destroys data, and one
 // that nobody confirmed makes the next takeover wait for more hosts.
-func (v *voter) recover() error {
+func (v *voter) recover(r request) error {
 	k, err := v.newest()
 	if err != nil {
 		return err
 	}
 	former := v.identity.Arbiter.Epoch
-	v.identity, v.raft, v.unsaved = identity{ID: v.newID() | 1}, nil, nil
+	v.identity, v.raft, v.unsaved = identity{ID: v.newID() | 1, StandIn: v.isStandIn()}, nil, nil
 	self := Member{v.identity.ID, v.self}
 	a := identify([]Member{self})
 	// The ID begins with the time. So of two arbiters that were recovered on different voters, the later one counts.
 	a.Epoch = max(former+1, v.identity.ID)
 	v.log.Warn("arbiter: an operator recovered it; the other voters join this one", "epoch", a.Epoch, "leases", len(k.Leases))
+	if r.Away {
+		return v.start(a, k.recoveredAway(self, r.Known))
+	}
 	return v.start(a, k.recovered(self))
 }

@@ -33,6 +33,9 @@ type greeting struct {
 	Index   uint64   `json:"index,omitempty"`
 	// Answer reports that the greeting answers another one.
 	Answer bool `json:"answer,omitempty"`
+	// Invites reports that the sender leads, and wants the receiver to vote.
+	Invites bool    `json:"invites,omitempty"`
+	Seating Seating `json:"seating,omitzero"`
 }
 
 // request asks a voter for something. The client repeats it with the same number.
@@ -47,6 +50,10 @@ type request struct {
 	Replace []netip.Addr `json:"replace,omitempty"` // old and new voter
 	Recover bool         `json:"recover,omitempty"` // only from the voter's own host
 	Resign  bool         `json:"resign,omitempty"`  // without a response, too
+
+	// Away and Known belong to Recover, see [Arbiter.RecoverAway].
+	Away  bool             `json:"away,omitempty"`
+	Known map[string]Lease `json:"known,omitempty"`
 }
 
 // response answers the request with the same number.

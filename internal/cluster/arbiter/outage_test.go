@@ -14,7 +14,7 @@ func TestRecoveredArbiterDies(t *testing.T) {
 	f.until("both know the lease", func() bool { return f.disks[one].has(1) && f.disks[two].has(1) })
 	clear(f.up)
 	f.boot(one)
-	if err := f.up[one].recover(); err != nil {
+	if err := f.up[one].recover(request{}); err != nil {
 		t.Fatal(err)
 	}
 	known := f.up[one].identity.Arbiter
@@ -22,7 +22,7 @@ func TestRecoveredArbiterDies(t *testing.T) {
 	f.boot(two)
 	f.send(client, two, encode(message{Arbiter: known, Request: &request{Client: 1, Number: 1, Read: "db"}}))
 	f.until("it follows the new arbiter", func() bool { return f.up[two].identity.Arbiter == known })
-	if err := f.up[two].recover(); err != nil {
+	if err := f.up[two].recover(request{}); err != nil {
 		t.Fatal(err)
 	}
 	if l := f.up[two].table.Leases["db"]; l.Value.Nonce != 1 {
@@ -39,7 +39,7 @@ func TestRecoveredTwice(t *testing.T) {
 	for i, a := range f.voters[:2] {
 		clear(f.up)
 		f.boot(a)
-		if err := f.up[a].recover(); err != nil {
+		if err := f.up[a].recover(request{}); err != nil {
 			t.Fatal(err)
 		}
 		f.works(1)

@@ -47,6 +47,11 @@ type table struct {
 	// ignore lower versions than they know. So it is above all of these: there is less than a change in a
 	// microsecond.
 	First lease.Version `json:"first,omitempty"`
+	// FirstToken is their token, see recoveredAway.
+	FirstToken uint64 `json:"first_token,omitempty"`
+	// Away reports that the members need not be the configured voters. SeatedAt is [Seating.At].
+	Away     bool   `json:"away,omitempty"`
+	SeatedAt uint64 `json:"seated_at,omitempty"`
 }
 
 // known is all that one voter has on its disk.
@@ -72,7 +77,7 @@ func (t table) lease(name string) Lease {
 	if l, ok := t.Leases[name]; ok {
 		return l
 	}
-	return Lease{Version: t.First}
+	return t.unstored()
 }
 
 func newTable(members []Member) table {

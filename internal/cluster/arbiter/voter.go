@@ -38,7 +38,8 @@ const (
 // while it writes to its disk. Its methods leave messages in out.
 type voter struct {
 	self   netip.Addr
-	voters []netip.Addr // as configured, ascending, with self
+	voters []netip.Addr // as configured, ascending
+	wanted []netip.Addr // see [Arbiter.Seat]
 	hosts  func() []netip.Addr
 	disk   disk
 	newID  func() uint64
@@ -106,7 +107,7 @@ func newVoter(self netip.Addr, voters []netip.Addr, hosts func() []netip.Addr, d
 
 // begin empties the disk, except for a copy of what the voter knew. It gets a new ID: under the old one it may have voted.
 func (v *voter) begin(a Identity) error {
-	id := identity{ID: v.newID() | 1, Arbiter: a}
+	id := identity{ID: v.newID() | 1, Arbiter: a, StandIn: v.isStandIn()}
 	if k, _ := v.newest(); len(k.Leases) > 0 {
 		id.Former = &k
 	}
@@ -222,20 +223,8 @@ func (v *voter) tick() error {
 		clear(v.waiting) // the next leader answers, or the Swaps are lost
 	}
 	if v.now%greetTicks == 0 {
-		// After a recovery, the leader finds the other voters.
-		members := slices.Collect(maps.Values(v.table.Members))
-		for _, a := range v.voters {
-			if a != v.self && (!v.isVoter() || v.isLeader() && !slices.Contains(members, a)) {
-				v.greet(a, false)
-			}
-		}
-		switch {
-		case v.raft == nil:
-			if err := v.agree(); err != nil {
-				return err
-			}
-		case v.isLeader():
-			v.changeMembers()
+		if err := v.findVoters(); err != nil {
+			return err
 		}
 	}
 	return v.work()
@@ -305,7 +294,7 @@ func (v *voter) request(from netip.Addr, r request) error {
 	case r.Recover && from == v.self:
 		if v.recovery != t {
 			v.recovery = t
-			if err := v.recover(); err != nil {
+			if err := v.recover(r); err != nil {
 				return err
 			}
 		}
@@ -565,13 +554,16 @@ func (v *voter) applyMembers(e *pb.Entry) error {
 		return err
 	}
 	v.conf = v.raft.ApplyConfChange(change)
+	var c memberChange
 	if b := change.GetContext(); len(b) > 0 {
-		var m Member
-		if err := json.Unmarshal(b, &m); err != nil {
+		if err := json.Unmarshal(b, &c); err != nil {
 			return err
 		}
-		v.table.Members[m.ID], v.where[m.ID] = m.Address, m.Address
 	}
+	if c.ID != 0 {
+		v.table.Members[c.ID], v.where[c.ID] = c.Address, c.Address
+	}
+	v.table.noteChange(c, e.GetIndex())
 	for id := range v.table.Members {
 		if !slices.Contains(slices.Concat(v.conf.GetVoters(), v.conf.GetVotersOutgoing(), v.conf.GetLearners(), v.conf.GetLearnersNext()), id) {
 			delete(v.table.Members, id)

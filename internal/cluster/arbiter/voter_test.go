@@ -309,7 +309,7 @@ func TestRecoverAfterPowerLoss(t *testing.T) {
 	f.until("the first voter has the last change", func() bool { return f.disks[one].has(150) })
 	clear(f.up)
 	f.boot(one)
-	if err := f.up[one].recover(); err != nil {
+	if err := f.up[one].recover(request{}); err != nil {
 		t.Fatal(err)
 	}
 	if l := f.up[one].table.Leases["db"]; l.Value.Nonce != 150 {

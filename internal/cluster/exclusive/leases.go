@@ -91,8 +91,9 @@ func New(o Options) *Leases {
 	if len(o.Voters) > 0 {
 		l.Arbiter = arbiter.New(arbiter.Options{
 			Self: o.Catalog.View().Self(), Voters: o.Voters, Folder: o.Folder, Log: o.Log,
-			Send:  func(to netip.Addr, b []byte) { o.Send(to, append([]byte{forArbiter}, b...)) },
-			Hosts: l.reachable,
+			MayStandIn: o.Catalog.View().Site() != "",
+			Send:       func(to netip.Addr, b []byte) { o.Send(to, append([]byte{forArbiter}, b...)) },
+			Hosts:      l.reachable,
 		})
 	}
 	l.keeper = lease.NewKeeper(lease.Options{

@@ -111,6 +111,8 @@ type stateData struct {
 	Names map[netip.Addr]string `json:"names,omitempty"`
 	// Sites are those of these nodes, if they have one.
 	Sites map[netip.Addr]string `json:"sites,omitempty"`
+	// RecoveryHosts are the data hosts with disaster recovery.
+	RecoveryHosts map[netip.Addr]RecoveryHost `json:"recovery_hosts,omitempty"`
 	// Removals are the numbers of the last removals (mrkmctl delete-node), by node.
 	Removals map[netip.Addr]uint64 `json:"removals,omitempty"`
 	// ClaimedPorts are the listeners, such as 10.0.0.100:80/tcp, whose backend on this host was seen

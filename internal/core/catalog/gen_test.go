@@ -108,7 +108,7 @@ var kinds = []func(Record) Record{
 		return r.WithCandidate(Candidate{Undecided: true, Asynchronous: true, LastResort: true})
 	},
 	func(r Record) Record {
-		return r.WithCandidate(Candidate{Single: true, Intends: true, Overrules: 1 << 40, Demoted: Unreached | Differs, Tried: true, Definition: "abcdef vip=ghijkl"})
+		return r.WithCandidate(Candidate{Single: true, Intends: true, Overrules: 1 << 40, Demoted: Unreached | Differs, Tried: true, Recovers: true, Definition: "abcdef vip=ghijkl"})
 	},
 	func(r Record) Record { return r.WithSite("fra") },
 	func(r Record) Record { r.Port = 81; return r.WithText("\x03a=b\x00") },

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/database"
 )
 
@@ -58,6 +59,9 @@ func (s *step) requireAllHosts(known []netip.Addr) {
 	t := &s.Lease.Topology
 	t.Primary = netip.Addr{}
 	t.Timeline = max(t.Timeline, s.Server.Timeline) + maxForgotten
+	if s.cfg.Shape == catalog.DisasterRecovery && !s.IsRemote(s.cfg) {
+		t.Timeline += maxForgotten // another site may have made the first jump, from the same timeline
+	}
 	t.Floor = Floor{} // an operator may have given up commits below it since
 	if s.cfg.Synchronous > 0 {
 		all := s.groupWith(s.otherHosts())

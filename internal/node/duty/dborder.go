@@ -101,7 +101,7 @@ func (o Orders) checkVoters(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, exclusive.Patience)
 	defer cancel()
 	responses := o.Leases.Arbiter.BriefStatus(ctx)
-	for _, voter := range o.Leases.Arbiter.Voters {
+	for _, voter := range o.Leases.Arbiter.Seated() {
 		if _, responded := responses[voter]; !responded {
 			return control.Errorf(control.Conflict, "the voter %v does not answer, and all have to work when the data are chosen: "+
 				"start its daemon, or replace the voter with mrkmctl replace-voter", voter)

@@ -108,6 +108,7 @@ func (x *Duty) problems() []problem.Problem {
 	if holder := x.network().holder; holder != "" {
 		all = append(all, problem.VIPOccupied.With(problem.AliasDetail{Alias: x.name, Detail: holder}))
 	}
+	all = append(all, x.siteProblems()...)
 	if hosts := x.Leases.Awaits(x.name); hosts != nil {
 		all = append(all, x.awaits(hosts))
 	}

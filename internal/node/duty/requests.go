@@ -43,6 +43,9 @@ var (
 	// DatabasesRequest returns the databases of a host by alias.
 	DatabasesRequest = call.Declare[call.Nothing, map[string]*why.Database]("databases", call.Relayable)
 
+	// siteRequest returns what a host knows about promotions in other sites, and nil if it cannot tell.
+	siteRequest = call.Declare[call.Nothing, *siteReport]("site", call.Direct)
+
 	// cloudRequest returns what a host knows of the cloud of an alias, and nil if it has none there.
 	cloudRequest = call.Declare[CloudArgs, *CloudReport]("cloud", call.Relayable)
 
@@ -65,5 +68,6 @@ func (d *Duties) HandleRequests() {
 	ExamineIfCalmRequest.Handle(d.Peers, d.handleExamineIfCalm)
 	CompareRequest.Handle(d.Peers, d.handleCompare)
 	DatabasesRequest.Handle(d.Peers, d.handleDatabases)
+	siteRequest.Handle(d.Peers, d.handleSite)
 	cloudRequest.Handle(d.Peers, d.handleCloud)
 }

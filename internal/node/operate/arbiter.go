@@ -39,7 +39,18 @@ func (c *Commands) Arbiter(ctx context.Context) (control.Arbiter, error) {
 		services[s.Name] = s.Service
 	}
 	asking.Wait()
-	return describeArbiter(c.View(), services, c.Config().Arbiter.Voters, answers), nil
+	return describeArbiter(c.View(), services, c.voterList(), answers), nil
+}
+
+// voterList returns the hosts that vote now. While those are the configured ones, they have the order of the file.
+func (c *Commands) voterList() []netip.Addr {
+	switch a := c.Leases.Arbiter; {
+	case a == nil:
+		return nil
+	case a.IsAway():
+		return a.Seated()
+	}
+	return c.Config().Arbiter.Voters
 }
 
 // recovery returns the voter that knows most and those that are lost, if most of them are. Otherwise lost is nil.
@@ -238,7 +249,7 @@ func (c *Commands) RecoverArbiter(ctx context.Context, lost []netip.Addr) error 
 	defer cancel()
 	answers := c.Leases.Arbiter.Status(asking)
 	own := answers[c.View().Self()]
-	for _, at := range allVoters(c.Config().Arbiter.Voters, answers) {
+	for _, at := range allVoters(c.voterList(), answers) {
 		s, answered := answers[at]
 		switch {
 		case answered && s.Leader.IsValid():
@@ -250,6 +261,9 @@ func (c *Commands) RecoverArbiter(ctx context.Context, lost []netip.Addr) error 
 		case !answered && !slices.Contains(lost, at):
 			return control.Errorf(control.Conflict, "%v does not answer: start its daemon, or name it if it is lost for good", at)
 		}
+	}
+	if len(c.Duties.SiteLayout().DataHosts) > 0 && slices.Contains(c.voterList(), c.View().Self()) {
+		return c.recoverHere(ctx, lost) // other sites have to learn of the new arbiter
 	}
 	if err := c.Leases.Arbiter.Recover(ctx); err != nil {
 		return c.failed(ctx, "", fmt.Sprintf("recover the arbiter without %v", lost), control.Errorf(control.Conflict, "%w", err))

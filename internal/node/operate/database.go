@@ -115,7 +115,10 @@ func (c *Commands) primaryLabel(alias, otherwise string) string {
 // Promote makes this host the primary of an alias, also if it never takes over by itself. If the primary answers, it is moved here, and nothing
 // is lost. Otherwise an operator has to name all hosts that do not answer: one that still works would accept writes, too.
 func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr) ([]control.Step, error) {
-	alias = c.bare(alias)
+	return c.promote(ctx, c.bare(alias), control.Loss{Hosts: lost})
+}
+
+func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss) ([]control.Step, error) {
 	if err := c.refuseWithoutKey(alias); err != nil {
 		return nil, err
 	}
@@ -135,14 +138,13 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	case err != nil:
 		return nil, err
 	}
-	gone := c.absent(ctx, alias, db.DataHosts())
-	for _, h := range lost {
-		if m, _ := c.View().Member(h); m.Status == catalog.Dead && m.Set == nil { // --doctor names it, because it may have the lease
-			continue
-		}
-		if !slices.Contains(gone.data, h) && !slices.Contains(gone.voters, h) {
-			return nil, control.Errorf(control.Conflict, "%s is not lost, it answers, or it has nothing to do with %s", c.label(h), alias)
-		}
+	gone := c.absent(ctx, alias, slices.Concat(db.DataHosts(), c.Duties.RecoveryHostsOf(alias)))
+	lost, err := c.checkLost(ctx, alias, loss, gone)
+	if err != nil {
+		return nil, err
+	}
+	if gone.primary && loss.DryRun {
+		return []control.Step{{Alias: alias, Text: "The primary answers. It moves to this host, and nothing is lost."}}, nil
 	}
 	if gone.primary {
 		db.Orders().Promote(ctx, nil)
@@ -150,18 +152,28 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 		steps, err := c.moveHere(ctx, alias)
 		return steps, c.failed(ctx, alias, "move the primary to this host", err)
 	}
-	if needed := gone.needed(); slices.ContainsFunc(needed, func(h netip.Addr) bool { return !slices.Contains(lost, h) }) {
+	awaited := c.Duties.AwaitedHosts(alias)
+	if needed := ascending(slices.Concat(gone.needed(), awaited)); len(except(needed, lost)) > 0 {
 		return nil, control.Errorf(control.Conflict, "%s", c.lossText(alias, needed, len(gone.data) > 0, newest))
 	}
-	if !gone.works {
-		if err := c.RecoverArbiter(ctx, lost); err != nil {
-			return nil, control.Errorf(control.Conflict, "most voters are lost, and the arbiter cannot be recovered here: %w", err)
-		}
+	if loss.DryRun {
+		return c.lossPlan(alias, lost, newest), nil
+	}
+	switch {
+	case c.recoversFromDisaster(alias) && (!gone.works || len(awaited) > 0):
+		// The lost site may have recovered the arbiter, too. When it returns, the later recovery counts.
+		err = c.recoverHere(ctx, lost)
+	case !gone.works:
+		err = c.RecoverArbiter(ctx, lost)
+	}
+	if err != nil {
+		return nil, control.Errorf(control.Conflict, "most voters are lost, and the arbiter cannot be recovered here: %w", err)
 	}
 	if err := c.freeLostLease(ctx, alias, lost); err != nil {
 		return nil, err
 	}
 	db.Orders().Promote(ctx, gone.data)
+	c.Duties.RuleOutPromotion(alias)
 	step := c.awaitPrimary(ctx, alias)
 	var missing []netip.Addr
 	if now := c.Duties.Databases()[alias]; now != nil { // a reload may have removed it
@@ -177,6 +189,22 @@ func (c *Commands) Promote(ctx context.Context, alias string, lost []netip.Addr)
 	return []control.Step{step}, nil
 }
 
+// checkLost returns the hosts that an operator gives up, or why one of them cannot be lost.
+func (c *Commands) checkLost(ctx context.Context, alias string, loss control.Loss, gone absence) ([]netip.Addr, error) {
+	if c.recoversFromDisaster(alias) {
+		return c.hostsOfLoss(ctx, loss, gone.needed())
+	}
+	for _, h := range loss.Hosts {
+		if m, _ := c.View().Member(h); m.Status == catalog.Dead && m.Set == nil { // --doctor names it, because it may have the lease
+			continue
+		}
+		if !slices.Contains(gone.data, h) && !slices.Contains(gone.voters, h) {
+			return nil, control.Errorf(control.Conflict, "%s is not lost, it answers, or it has nothing to do with %s", c.label(h), alias)
+		}
+	}
+	return loss.Hosts, nil
+}
+
 // hasUntil says how new the data of a host are.
 func hasUntil(newest time.Time) string {
 	return " and has the transactions until " + newest.Local().Format(time.DateTime)
@@ -184,15 +212,16 @@ func hasUntil(newest time.Time) string {
 
 // lossText explains what is lost if this host becomes the primary without others, and how to confirm that. Without data, those only vote.
 func (c *Commands) lossText(alias string, without []netip.Addr, data bool, newest time.Time) string {
-	loss := "Nobody knows how old the data of this host are."
-	switch {
-	case !data:
+	loss := ageText(newest)
+	if !data {
 		loss = "Most voters are lost."
-	case !newest.IsZero():
-		loss = fmt.Sprintf("The newest transaction of this host is from %s at the latest, at least %v ago. Later ones are lost.", newest.Local().Format(time.DateTime), time.Since(newest).Round(time.Second))
+	}
+	lost := commas(without)
+	if c.recoversFromDisaster(alias) {
+		lost = strings.Join(c.Duties.LostWords(without), ",")
 	}
 	return fmt.Sprintf("%s: no answer. %s Make sure that they are off, or two hosts accept writes. Then run: mrkmctl promote %s %s",
-		c.labels(without), loss, alias, commas(without))
+		c.labels(without), loss, alias, lost)
 }
 
 // commas returns addresses as commands take them.
@@ -253,7 +282,7 @@ func (c *Commands) absent(ctx context.Context, alias string, known []netip.Addr)
 	a.data = append(a.data, known...)
 	asking, cancel := context.WithTimeout(ctx, exclusive.Patience)
 	defer cancel()
-	a.voters, a.works = lostVoters(c.Config().Arbiter.Voters, c.Leases.Arbiter.BriefStatus(asking))
+	a.voters, a.works = lostVoters(c.voterList(), c.Leases.Arbiter.BriefStatus(asking))
 	return a
 }
 

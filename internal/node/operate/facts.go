@@ -101,7 +101,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 		r.Listeners = c.Listeners()
 	}
 	if cfg.Arbiter != nil {
-		r.Voters, r.Votes = cfg.Arbiter.Voters, c.Leases.Arbiter != nil && c.Leases.Arbiter.Votes()
+		r.Voters, r.Votes = c.voterList(), c.Leases.Arbiter != nil && c.Leases.Arbiter.Votes()
 	}
 	for _, d := range cfg.Duties {
 		if d.Preempt > 0 && len(r.Preempting) < maxHarms {

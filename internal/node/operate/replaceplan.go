@@ -114,7 +114,7 @@ func (c *Commands) planReplacement(ctx context.Context, alias string, db *duty.D
 	if err != nil {
 		return plan, err
 	}
-	dataHosts, voters := c.otherDataHosts(alias, db), c.Config().Arbiter.Voters
+	dataHosts, voters := c.otherDataHosts(alias, db), c.voterList()
 	asked := slices.Concat(dataHosts, voters)
 	slices.SortFunc(asked, netip.Addr.Compare)
 	asked = slices.DeleteFunc(slices.Compact(asked), func(h netip.Addr) bool {

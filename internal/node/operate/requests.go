@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"murakumo/internal/cluster/arbiter"
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/report/doctor"
@@ -56,6 +57,8 @@ var (
 	dataRequest = call.Declare[dataArgs, *hostData]("data", call.Direct)
 	// yieldRequest makes a paused host stop its primary or halt its replica. It returns whether the host obeys.
 	yieldRequest = call.DeclareGuarded[yieldArgs, bool]("yield", func(a yieldArgs) string { return a.Alias })
+	// leasesRequest returns the leases as a host remembers them.
+	leasesRequest = call.Declare[call.Nothing, map[string]arbiter.Lease]("leases", call.Direct)
 	// lossRequest returns why the database server of a host would not start again after a planned
 	// stop. It returns "" if the server would start, or if that is not known.
 	lossRequest = call.Declare[string, string]("stop", call.Direct)
@@ -102,6 +105,9 @@ func (c *Commands) HandleRequests() {
 	waiveRequest.Handle(c.Peers, c.handleWaive)
 	dataRequest.Handle(c.Peers, c.handleData)
 	yieldRequest.Handle(c.Peers, c.handleYield)
+	leasesRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) map[string]arbiter.Lease {
+		return c.Leases.Known(ctx)
+	})
 	workRequest.Handle(c.Peers, c.handleWork)
 	lossRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, alias string) string {
 		return c.ownLoss(ctx, alias)

@@ -133,7 +133,7 @@ func (c *Commands) diskProblems() (all []problem.Problem) {
 // durable returns the folders of this machine whose writes others wait for: those of databases, each with its alias, and of the leases.
 func (c *Commands) durable() map[string]string {
 	folders, cfg := map[string]string{}, c.Config()
-	if cfg.Arbiter != nil && slices.Contains(cfg.Arbiter.Voters, c.View().Self()) {
+	if c.Leases.Arbiter != nil && slices.Contains(c.voterList(), c.View().Self()) {
 		folders[filepath.Dir(c.State.Path)] = ""
 	}
 	for _, d := range cfg.Duties {
@@ -181,7 +181,7 @@ func (c *Commands) voterProblems(ctx context.Context) []problem.Problem {
 	}
 	ctx, cancel := context.WithTimeout(ctx, exclusive.Patience)
 	defer cancel()
-	voters, answers := c.Config().Arbiter.Voters, c.Leases.Arbiter.BriefStatus(ctx)
+	voters, answers := c.voterList(), c.Leases.Arbiter.BriefStatus(ctx)
 	if best, lost := recovery(voters, answers); areFormer(voters, lost) {
 		return []problem.Problem{problem.FormerVoters.With(problem.Recovery{Best: c.label(best), Former: shell.Word(commas(lost))})}
 	}
@@ -200,7 +200,7 @@ func (c *Commands) retestVoters() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), promptVotes)
 	defer cancel()
-	if voters := c.Leases.Arbiter.Voters; 2*len(c.Leases.Arbiter.Working(ctx, voters)) > len(voters) {
+	if voters := c.voterList(); 2*len(c.Leases.Arbiter.Working(ctx, voters)) > len(voters) {
 		c.voters.Replace(nil)
 	}
 }

@@ -47,10 +47,7 @@ func (c *Commands) Why(ctx context.Context, text string) (answer why.Answer, err
 
 // explain returns which node is active for an alias, and why.
 func (c *Commands) explain(ctx context.Context, name string) why.Answer {
-	facts := why.Facts{Alias: name, Self: c.View().Self(), Excluded: c.Gossip.Excluded()}
-	if arbiter := c.Config().Arbiter; arbiter != nil {
-		facts.Voters = arbiter.Voters
-	}
+	facts := why.Facts{Alias: name, Self: c.View().Self(), Excluded: c.Gossip.Excluded(), Voters: c.voterList()}
 	c.others.forget() // the problems should be as new as the reports
 	facts.Nodes = c.collect(ctx, name, whyRequest)
 	facts.Past = c.recall(ctx, facts.Nodes, name, time.Time{})

@@ -41,7 +41,26 @@ func orderDatabase(c *call) error {
 	return c.printSteps(c.client.OrderDatabase(c.ctx, c.arg(0), control.DatabaseOrder(c.word)))
 }
 
-func promote(c *call) error { return c.printSteps(c.client.Promote(c.ctx, c.arg(0), c.arg(1))) }
+// promote makes this host the primary. Before a site is given up, it shows how old the data are, and asks.
+func promote(c *call) error {
+	loss, err := control.ParseLoss(c.arg(1))
+	if err != nil {
+		return err
+	}
+	if len(loss.Sites) > 0 || c.has("dry-run") {
+		preview := loss
+		preview.DryRun = true
+		plan, err := c.client.Promote(c.ctx, c.arg(0), preview)
+		if err != nil || c.has("dry-run") {
+			return c.printSteps(plan, err)
+		}
+		c.note(strings.TrimSuffix(stepsText(plan, false), "\n"))
+		if err := c.confirm("Are all hosts of " + strings.Join(loss.Sites, " and ") + " off?"); err != nil {
+			return err
+		}
+	}
+	return c.printSteps(c.client.Promote(c.ctx, c.arg(0), loss))
+}
 
 // printSteps prints what an order did. The command fails if a step has.
 func (c *call) printSteps(steps []control.Step, err error) error {

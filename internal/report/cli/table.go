@@ -144,10 +144,10 @@ var table = []group{
 			detail:  "Until then, a primary keeps the values of its predecessor. Afterwards a takeover can lose more.",
 			example: "lower-promise db",
 		}, {
-			word: "promote", args: "NAME [LOST]", takes: "json", run: promote,
+			word: "promote", args: "NAME [LOST]", takes: "json yes dry-run", run: promote,
 			summary: "promote this host, even with takes-over: false",
-			detail:  "LOST are the addresses of the hosts that are lost for good, with commas.",
-			example: "promote db 10.0.0.1,10.0.0.2",
+			detail:  "LOST is a lost site, or the addresses of the hosts that are lost for good, with commas. Before a site is given up, it shows how old the data are, and asks.",
+			example: "promote db fra\npromote db 10.0.0.1,10.0.0.2",
 		},
 	}},
 	{"checks and hooks", []command{

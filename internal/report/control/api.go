@@ -68,6 +68,8 @@ type Node interface {
 	Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database
 	// Promote makes this host the primary of an alias, although some hosts are lost for good.
 	Promote(ctx context.Context, alias string, lost []netip.Addr) ([]Step, error)
+	// PromoteWithout is Promote without whole sites.
+	PromoteWithout(ctx context.Context, alias string, loss Loss) ([]Step, error)
 	// OrderDatabase carries out an order about the data of an alias on this host, and returns what follows from it.
 	OrderDatabase(ctx context.Context, alias string, order DatabaseOrder) ([]Step, error)
 

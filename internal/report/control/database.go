@@ -3,7 +3,11 @@ package control
 import (
 	"context"
 	"net/http"
+	"net/netip"
 	"net/url"
+	"strings"
+
+	"murakumo/internal/core/catalog"
 )
 
 // DatabaseOrder is what an operator can order about the data of an alias on a host.
@@ -32,11 +36,18 @@ func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, er
 		steps, err := h.node.OrderDatabase(r.Context(), r.PathValue("alias"), order)
 		return stepsOf(steps), err
 	case Promote:
-		var body lostBody
-		if err := readJSON(r, &body); err != nil {
+		var loss Loss
+		if err := readJSON(r, &loss); err != nil {
 			return nil, err
 		}
-		steps, err := h.node.Promote(r.Context(), r.PathValue("alias"), body.Lost)
+		if len(loss.Sites) > 0 {
+			steps, err := h.node.PromoteWithout(r.Context(), r.PathValue("alias"), loss)
+			return stepsOf(steps), err
+		}
+		if loss.DryRun {
+			return nil, Errorf(Invalid, "a dry run needs the name of the lost site")
+		}
+		steps, err := h.node.Promote(r.Context(), r.PathValue("alias"), loss.Hosts)
 		return stepsOf(steps), err
 	}
 	return nil, Errorf(NotFound, "no order %s: expected adopt, rebuild, accept-loss, clear-loss, lower-promise or promote", order)
@@ -49,16 +60,36 @@ func (c *Client) OrderDatabase(ctx context.Context, alias string, order Database
 	return response.Steps, err
 }
 
-// Promote makes this host the primary of an alias. lost has the addresses of the hosts that are lost for good, with commas; "": none is.
-func (c *Client) Promote(ctx context.Context, alias, lost string) ([]Step, error) {
-	var body lostBody
-	var response ordersResponse
-	var err error
-	if lost != "" {
-		if body, err = parseLost(lost, "hosts"); err != nil {
-			return nil, err
-		}
+// Loss is what an operator gives up in a promotion.
+type Loss struct {
+	Hosts []netip.Addr `json:"lost"`
+	Sites []string     `json:"sites,omitempty"`
+	// DryRun only returns how old the data are, and what the operator has to know. It needs Sites.
+	DryRun bool `json:"dry_run,omitempty"`
+}
+
+// ParseLoss reads the names of sites and the addresses of hosts, with commas between them; "": nothing is lost.
+func ParseLoss(text string) (loss Loss, err error) {
+	if text == "" {
+		return loss, nil
 	}
-	err = c.call(ctx, changeTimeout, http.MethodPost, "/v1/databases/"+url.PathEscape(alias)+"/"+string(Promote), body, &response)
+	for word := range strings.SplitSeq(text, ",") {
+		if catalog.ValidSite(word) == nil {
+			loss.Sites = append(loss.Sites, word)
+			continue
+		}
+		host, err := parseLost(word, "hosts")
+		if err != nil {
+			return loss, err
+		}
+		loss.Hosts = append(loss.Hosts, host.Lost...)
+	}
+	return loss, nil
+}
+
+// Promote makes this host the primary of an alias.
+func (c *Client) Promote(ctx context.Context, alias string, loss Loss) ([]Step, error) {
+	var response ordersResponse
+	err := c.call(ctx, changeTimeout, http.MethodPost, "/v1/databases/"+url.PathEscape(alias)+"/"+string(Promote), loss, &response)
 	return response.Steps, err
 }

@@ -151,6 +151,11 @@ func (n *fakeNode) Promote(_ context.Context, name string, lost []netip.Addr) ([
 	return []Step{{Alias: name, Text: "a is the primary"}}, nil
 }
 
+func (n *fakeNode) PromoteWithout(_ context.Context, name string, loss Loss) ([]Step, error) {
+	n.note("promote:", []string{fmt.Sprint(name, loss)})
+	return []Step{{Alias: name, Text: "a is the primary"}}, nil
+}
+
 func (n *fakeNode) Databases(context.Context) map[netip.Addr]map[string]*why.Database {
 	return n.databases
 }

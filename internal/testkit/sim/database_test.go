@@ -112,7 +112,7 @@ type arguments struct {
 	text  string
 }
 
-var placeholders = strings.NewReplacer("HOST", `(?P<host>[1-4])`, "TIME", `(?P<time>\S+s)`, "TEXT", `"(?P<text>.*)"`)
+var placeholders = strings.NewReplacer("HOST", `(?P<host>[1-5])`, "TIME", `(?P<time>\S+s)`, "TEXT", `"(?P<text>.*)"`)
 
 // find returns the meaning of a line, and its arguments.
 func find[F any](s *databaseStory, phrases []phrase[F], line string) (meaning F, a arguments) {

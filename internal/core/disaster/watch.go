@@ -1,0 +1,121 @@
+package disaster
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Grace is how long a site may be without a primary before it counts as stopped. A failover, with its
+// repeated attempts, takes less.
+const Grace = time.Minute
+
+// The subjects of a Watch, besides the names of databases.
+const (
+	// OtherServices stands for each exclusive service that is no database with disaster recovery.
+	OtherServices = ""
+	allServices   = "*"
+)
+
+// Layout is where the hosts are, as one of them knows it.
+type Layout struct {
+	Self netip.Addr
+	// DataHosts are the hosts of all databases with disaster recovery, ascending, also silent ones.
+	DataHosts []netip.Addr
+	// Voters are the configured ones, ascending.
+	Voters []netip.Addr
+	// SiteOf returns "" for a host without a site, which is none of DataHosts.
+	SiteOf func(netip.Addr) string
+}
+
+// in returns the hosts of a list that are in a site.
+func (l Layout) in(site string, hosts []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h netip.Addr) bool { return l.SiteOf(h) != site })
+}
+
+func (l Layout) hasQuorum(site string) bool { return 2*len(l.in(site, l.Voters)) > len(l.Voters) }
+
+// SpansSites reports whether a data host is in another site than this host. Otherwise no rule applies.
+func (l Layout) SpansSites() bool { return len(l.in(l.SiteOf(l.Self), l.DataHosts)) < len(l.DataHosts) }
+
+// Report is what one host tells another.
+type Report struct {
+	// Ages has by subject how long ago a promotion elsewhere was ruled out.
+	Ages map[string]time.Duration `json:"ages,omitempty"`
+	// HasPrimary reports that the host runs a primary now, SawPrimary that its daemon has seen one anywhere.
+	HasPrimary bool `json:"primary,omitempty"`
+	SawPrimary bool `json:"saw_primary,omitempty"`
+}
+
+// Watch is what one run of a daemon knows. Its times are those of a clock that also runs during suspend.
+type Watch struct {
+	ruledOut   map[string]time.Duration // by subject
+	sawPrimary bool
+}
+
+// RuleOut records that no other site had a promotion at a time (rules 1 and 4).
+func (w *Watch) RuleOut(subject string, at time.Duration) {
+	if w.ruledOut == nil {
+		w.ruledOut = map[string]time.Duration{}
+	}
+	if before, known := w.ruledOut[subject]; !known || at > before {
+		w.ruledOut[subject] = at
+	}
+}
+
+// Hear takes the reports of a round that began at a time, with that of this host. The caller has learnt
+// their arbiters before. It returns the silent hosts that may have been promoted.
+func (w *Watch) Hear(began time.Duration, l Layout, reports map[netip.Addr]Report) (awaited []netip.Addr) {
+	for host, r := range reports {
+		w.sawPrimary = w.sawPrimary || r.HasPrimary
+		isNear := l.SiteOf(host) == l.SiteOf(l.Self)
+		for subject, age := range r.Ages { // rule 5
+			if host != l.Self && (isNear || subject != allServices && subject != OtherServices) {
+				w.RuleOut(subject, began-max(0, age))
+			}
+		}
+	}
+	for _, host := range l.DataHosts {
+		if _, responds := reports[host]; !responds && !l.isVouchedFor(l.SiteOf(host), reports) {
+			awaited = append(awaited, host)
+		}
+	}
+	if len(awaited) == 0 {
+		w.RuleOut(allServices, began)
+	}
+	return awaited
+}
+
+// isVouchedFor reports whether the silent data hosts of a site cannot have been promoted unnoticed (rules 2 and 3).
+func (l Layout) isVouchedFor(site string, reports map[netip.Addr]Report) bool {
+	isWitness := func(h netip.Addr) bool { return reports[h].SawPrimary }
+	if site == l.SiteOf(l.Self) {
+		return l.hasQuorum(site) || slices.ContainsFunc(l.DataHosts, isWitness)
+	}
+	return slices.ContainsFunc(l.in(site, l.DataHosts), isWitness)
+}
+
+// MayTake reports whether this host may take the lease of a database, or of OtherServices.
+func (w *Watch) MayTake(subject string, now time.Duration) bool {
+	for about, at := range w.ruledOut {
+		counts := about == subject || about == allServices || subject == OtherServices
+		if counts && now-at < Grace {
+			return true
+		}
+	}
+	return false
+}
+
+// SawPrimary reports whether this run has seen a primary.
+func (w *Watch) SawPrimary() bool { return w.sawPrimary }
+
+// Report returns what this host tells others.
+func (w *Watch) Report(now time.Duration, hasPrimary bool) Report {
+	r := Report{Ages: map[string]time.Duration{}, HasPrimary: hasPrimary, SawPrimary: w.sawPrimary}
+	for subject, at := range w.ruledOut {
+		if now-at < Grace {
+			r.Ages[subject] = now - at
+		}
+	}
+	return r
+}

@@ -1,0 +1,323 @@
+package duty
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"murakumo/internal/cluster/arbiter"
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/cluster/state"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/disaster"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/database/rules"
+	"murakumo/internal/lib/shell"
+)
+
+// This file collects the facts for package disaster, and carries out what that decides.
+
+const (
+	// siteRound is the time between two rounds of reports, and how long one waits for them.
+	siteRound = time.Second
+	// hurriedRound is the least time between two rounds while this host may take no lease.
+	hurriedRound = 200 * time.Millisecond
+	// maxStandIns is how many hosts of each site are asked only because they could vote.
+	maxStandIns = 5
+)
+
+// siteWatch is what this run of the daemon knows about promotions in other sites.
+type siteWatch struct {
+	mu      sync.Mutex // guards all below
+	watch   disaster.Watch
+	awaited []netip.Addr // of the latest round
+	hosts   map[netip.Addr]state.RecoveryHost
+	view    *catalog.View // from which hosts are
+}
+
+type siteReport struct {
+	disaster.Report
+	Seating arbiter.Seating `json:"seating,omitzero"`
+}
+
+// recoveryHosts returns the hosts of the databases with disaster recovery, also those of which no table has
+// records now. Callers hold the mutex, and must not change the result.
+func (s *shared) recoveryHosts() map[netip.Addr]state.RecoveryHost {
+	view := s.Catalog.View()
+	if view == s.sites.view {
+		return s.sites.hosts
+	}
+	hosts := map[netip.Addr]state.RecoveryHost{}
+	for host, h := range s.State.RecoveryHosts() {
+		if m, isMember := view.Member(host); m.Set == nil && m.Status != catalog.Removed && (isMember || !s.isForgotten(host)) {
+			hosts[host] = h
+		}
+	}
+	for m := range view.Members() {
+		if m.Set == nil || m.Set.Site() == "" || m.Status == catalog.Removed {
+			continue
+		}
+		h := state.RecoveryHost{Site: m.Set.Site()}
+		for r := range m.Set.Records() {
+			if r.Candidate().Recovers && !slices.Contains(h.Databases, r.Name) {
+				h.Databases = append(h.Databases, r.Name)
+			}
+		}
+		if slices.Sort(h.Databases); len(h.Databases) > 0 {
+			hosts[m.Owner] = h
+		}
+	}
+	s.State.NoteRecoveryHosts(hosts)
+	s.sites.hosts, s.sites.view = hosts, view
+	return hosts
+}
+
+// isForgotten reports whether an operator has cleared a host away. Until a primary runs, a short list may be due to a power cut.
+func (s *shared) isForgotten(host netip.Addr) bool {
+	_, isKnown := s.Gossip.Hosts()[host]
+	return !isKnown && s.sites.watch.SawPrimary()
+}
+
+// SiteLayout returns where the hosts are. It needs an arbiter.
+func (s *shared) SiteLayout() disaster.Layout {
+	s.sites.mu.Lock()
+	defer s.sites.mu.Unlock()
+	hosts, view := s.recoveryHosts(), s.sites.view
+	return disaster.Layout{
+		Self: s.Self, DataHosts: slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare), Voters: s.Leases.Arbiter.Voters,
+		SiteOf: func(host netip.Addr) string { return cmp.Or(hosts[host].Site, view.SiteOf(host)) },
+	}
+}
+
+// WatchSites exchanges reports with other hosts until ctx is done. Without disaster recovery, it sends nothing.
+func (d *Duties) WatchSites(ctx context.Context) error {
+	for ctx.Err() == nil {
+		view, layout := d.Catalog.View(), d.SiteLayout()
+		var changed <-chan struct{}
+		var due <-chan time.Time
+		switch {
+		case len(layout.DataHosts) == 0 && !d.Leases.Arbiter.IsAway():
+			d.Leases.Arbiter.Seat(nil)
+			changed = view.Superseded()
+		case len(d.waitingForSites()) > 0:
+			due = time.After(hurriedRound)
+			d.hearSites(ctx, layout)
+		default:
+			due = time.After(siteRound)
+			d.hearSites(ctx, layout)
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-due:
+		}
+	}
+	return nil
+}
+
+// hearSites makes one round.
+func (d *Duties) hearSites(ctx context.Context, layout disaster.Layout) {
+	voters := d.Leases.Arbiter
+	if len(d.Leases.Names()) == 0 && !slices.Contains(slices.Concat(voters.Voters, voters.Seated()), d.Self) {
+		return // it neither takes nor stores a lease
+	}
+	ctx, cancel := context.WithTimeout(ctx, siteRound)
+	defer cancel()
+	began := d.Leases.Now().Boot
+	reports, hasEarlierVoter := map[netip.Addr]disaster.Report{}, false
+	for host, r := range siteRequest.AskAll(ctx, d.Peers, d.hostsToHear(layout), call.Nothing{}) {
+		if r != nil {
+			voters.Learn(r.Seating)
+			reports[host] = r.Report
+		} else if slices.Contains(layout.Voters, host) {
+			hasEarlierVoter = true // a release that cannot follow the seats
+		}
+	}
+	d.sites.mu.Lock()
+	d.sites.awaited = d.sites.watch.Hear(began, layout, reports)
+	d.sites.mu.Unlock()
+	switch {
+	case len(layout.DataHosts) == 0: // the key is gone
+		voters.Seat(layout.Voters)
+	case hasEarlierVoter && !voters.IsAway():
+		voters.Seat(nil)
+	default:
+		voters.Seat(disaster.Seats(layout, voters.Seated(), voters.IsAway(), reports))
+	}
+	d.wakeForSites()
+}
+
+// hostsToHear returns this host, the data hosts, the voters, the candidates for leases, and some hosts that could vote.
+func (d *Duties) hostsToHear(layout disaster.Layout) []netip.Addr {
+	view := d.Catalog.View()
+	hosts := slices.Concat(layout.DataHosts, layout.Voters, d.Leases.Arbiter.Seated(), []netip.Addr{d.Self})
+	for e := range view.Entries() {
+		if e.Candidate().Lease != 0 {
+			hosts = append(hosts, e.Owner)
+		}
+	}
+	bySite := map[string][]netip.Addr{}
+	for m := range view.Members() {
+		if site := view.SiteOf(m.Owner); site != "" && m.Status == catalog.Alive {
+			bySite[site] = append(bySite[site], m.Owner)
+		}
+	}
+	for _, all := range bySite {
+		slices.SortFunc(all, netip.Addr.Compare)
+		hosts = append(hosts, all[:min(len(all), maxStandIns)]...)
+	}
+	slices.SortFunc(hosts, netip.Addr.Compare)
+	return slices.Compact(hosts)
+}
+
+// handleSite returns nil while this host may not know the newest arbiter that it has voted for.
+func (d *Duties) handleSite(context.Context, netip.Addr, call.Nothing) *siteReport {
+	if d.Leases.Arbiter == nil {
+		return nil
+	}
+	seating, isComplete := d.Leases.Arbiter.Seating()
+	var serving []string
+	hasPrimary := false
+	for name, x := range d.single.List() {
+		if x.siteSubject() != disaster.OtherServices && x.db.runsPrimary() {
+			serving, hasPrimary = append(serving, name), true
+		} else if d.Leases.Token(name) != 0 && x.siteSubject() == disaster.OtherServices {
+			serving = append(serving, disaster.OtherServices)
+		}
+	}
+	d.sites.mu.Lock()
+	defer d.sites.mu.Unlock()
+	now := d.Leases.Now().Boot
+	for _, subject := range serving {
+		d.sites.watch.RuleOut(subject, now)
+	}
+	r := &siteReport{d.sites.watch.Report(now, hasPrimary), seating}
+	if !isComplete && !r.SawPrimary {
+		return nil
+	}
+	return r
+}
+
+// runsPrimary reports whether the server is the primary. After a crash of the daemon, it is that without a lease for a moment.
+func (db *Database) runsPrimary() bool {
+	s := db.runner.State()
+	isLeftOver := s.Server.Writable && s.Data.Watermark.IsReference && s.Server.RunID != "" && s.Server.RunID == s.Data.Watermark.RunID
+	return s.Phase == rules.Primary || isLeftOver
+}
+
+// siteSubject returns what this duty is for a [disaster.Watch].
+func (x *Duty) siteSubject() string {
+	if x.db != nil && x.db.cfg.Sites == catalog.DisasterRecovery {
+		return x.name
+	}
+	return disaster.OtherServices
+}
+
+// waitsForSites reports whether another site may have an active host of which the arbiter of this host knows nothing.
+func (x *Duty) waitsForSites() bool {
+	if !x.cfg.Load().Exclusive || x.Leases.Arbiter == nil || !x.SiteLayout().SpansSites() {
+		return false
+	}
+	x.sites.mu.Lock()
+	defer x.sites.mu.Unlock()
+	return !x.sites.watch.MayTake(x.siteSubject(), x.Leases.Now().Boot)
+}
+
+// siteObstacle returns why this host takes no lease because of other sites, or "".
+func (x *Duty) siteObstacle() string {
+	waits := x.waitsForSites()
+	if x.isHeldBySites.Store(waits); waits {
+		return "another site may have been promoted, and this host has not heard it"
+	}
+	return ""
+}
+
+func (d *Duties) waitingForSites() []*Duty {
+	return slices.DeleteFunc(slices.Collect(maps.Values(d.single.List())), func(x *Duty) bool { return !x.waitsForSites() })
+}
+
+// wakeForSites wakes the drivers whose obstacle has begun or ended.
+func (d *Duties) wakeForSites() {
+	for _, x := range d.single.List() {
+		if x.waitsForSites() != x.isHeldBySites.Load() {
+			x.driver.Wake()
+			d.Look.Set()
+		}
+	}
+}
+
+// RecoveryHostsOf returns the other hosts of a database with disaster recovery. It needs neither table nor arbiter.
+func (d *Duties) RecoveryHostsOf(alias string) (all []netip.Addr) {
+	d.sites.mu.Lock()
+	defer d.sites.mu.Unlock()
+	for host, h := range d.recoveryHosts() {
+		if host != d.Self && slices.Contains(h.Databases, alias) {
+			all = append(all, host)
+		}
+	}
+	return all
+}
+
+// AwaitedHosts returns the silent hosts of which one may have been promoted, if an alias waits for them.
+func (d *Duties) AwaitedHosts(alias string) []netip.Addr {
+	if x := d.single.Get(alias); x != nil {
+		return x.awaitedHosts()
+	}
+	return nil
+}
+
+func (x *Duty) awaitedHosts() []netip.Addr {
+	if !x.waitsForSites() {
+		return nil
+	}
+	x.sites.mu.Lock()
+	defer x.sites.mu.Unlock()
+	return x.sites.awaited
+}
+
+// RuleOutPromotion records the word of an operator that no other site has a primary of a database.
+func (d *Duties) RuleOutPromotion(alias string) {
+	d.sites.mu.Lock()
+	d.sites.watch.RuleOut(alias, d.Leases.Now().Boot)
+	d.sites.mu.Unlock()
+	d.wakeForSites()
+}
+
+// LostWords returns hosts as promote takes them: the name of a site stands for its data hosts, if these are all among them.
+func (s *shared) LostWords(hosts []netip.Addr) (words []string) {
+	layout := s.SiteLayout()
+	for _, host := range hosts {
+		word := layout.SiteOf(host)
+		isLeft := func(h netip.Addr) bool { return layout.SiteOf(h) == word && !slices.Contains(hosts, h) }
+		if word == "" || word == layout.SiteOf(s.Self) || slices.ContainsFunc(layout.DataHosts, isLeft) {
+			word = host.String()
+		}
+		if !slices.Contains(words, word) {
+			words = append(words, word)
+		}
+	}
+	return words
+}
+
+// siteProblems returns that this duty waits for another site, with the command that ends the wait.
+func (x *Duty) siteProblems() []problem.Problem {
+	hosts := x.awaitedHosts()
+	if len(hosts) == 0 || x.Leases.Token(x.name) != 0 {
+		return nil
+	}
+	x.sites.mu.Lock()
+	databases := x.recoveryHosts()[hosts[0]].Databases
+	x.sites.mu.Unlock()
+	if len(databases) == 0 {
+		return nil // that host was just removed
+	}
+	database, words := cmp.Or(x.siteSubject(), databases[0]), x.LostWords(hosts)
+	return []problem.Problem{problem.SiteUnheard.With(problem.UnheardSite{
+		Alias: x.name, Awaited: strings.Join(words, " and "), Database: database, Lost: shell.Word(strings.Join(words, ",")),
+	})}
+}

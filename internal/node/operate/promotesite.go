@@ -1,0 +1,124 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/cluster/arbiter"
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/cluster/exclusive"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/report/control"
+)
+
+// This file has what promote does for a database with sites: disaster-recovery.
+
+// PromoteWithout is like Promote, and also gives up all hosts of some sites.
+func (c *Commands) PromoteWithout(ctx context.Context, alias string, loss control.Loss) ([]control.Step, error) {
+	alias = c.bare(alias)
+	if c.Duties.Database(alias) != nil && !c.recoversFromDisaster(alias) {
+		return nil, control.Errorf(control.Conflict, "%s lacks sites: disaster-recovery, so no site can be given up. mrkmctl promote %[1]s names the lost hosts", alias)
+	}
+	return c.promote(ctx, alias, loss)
+}
+
+func (c *Commands) recoversFromDisaster(alias string) bool {
+	d := c.Config().Duty(alias)
+	return d != nil && d.Database != nil && d.Database.Sites == catalog.DisasterRecovery
+}
+
+// hostsOfLoss returns all hosts that an operator gives up, or why one of them is not lost. silent may be in no table.
+func (c *Commands) hostsOfLoss(ctx context.Context, loss control.Loss, silent []netip.Addr) ([]netip.Addr, error) {
+	layout := c.Duties.SiteLayout()
+	known := slices.Concat(silent, layout.DataHosts, layout.Voters, c.Leases.Arbiter.Seated(), slices.Collect(maps.Keys(c.Gossip.Hosts())))
+	for m := range c.View().Members() {
+		if m.Status != catalog.Removed {
+			known = append(known, m.Owner)
+		}
+	}
+	if unknown := except(loss.Hosts, known); len(unknown) > 0 {
+		return nil, control.Errorf(control.Conflict, "%v is no host of this cluster", unknown[0])
+	}
+	lost := slices.Clone(loss.Hosts)
+	for _, site := range loss.Sites {
+		hosts := slices.DeleteFunc(slices.Clone(known), func(h netip.Addr) bool { return layout.SiteOf(h) != site })
+		switch {
+		case site == c.Config().Site:
+			return nil, control.Errorf(control.Conflict, "this host is in %s. Name the site that is lost, and run the command in the other one", site)
+		case site == "" || len(hosts) == 0:
+			return nil, control.Errorf(control.NotFound, "no host is in a site %q: mrkmctl status shows the sites", site)
+		}
+		lost = append(lost, hosts...)
+	}
+	lost = ascending(lost)
+	if alive := c.responding(ctx, lost); len(alive) > 0 {
+		return nil, control.Errorf(control.Conflict, "nothing was changed: %s answers, so it is not lost. Without a list, mrkmctl promote names the hosts that are", c.labels(alive))
+	}
+	return lost, nil
+}
+
+func ascending(hosts []netip.Addr) []netip.Addr {
+	return slices.Compact(slices.SortedFunc(slices.Values(hosts), netip.Addr.Compare))
+}
+
+// responding returns the hosts of a list that respond to this one or to others.
+func (c *Commands) responding(ctx context.Context, hosts []netip.Addr) (alive []netip.Addr) {
+	var mu sync.Mutex // guards alive
+	var asking sync.WaitGroup
+	for _, h := range hosts {
+		asking.Go(func() {
+			if c.responds(ctx, h, exclusive.Patience) {
+				mu.Lock()
+				defer mu.Unlock()
+				alive = append(alive, h)
+			}
+		})
+	}
+	asking.Wait()
+	return ascending(alive)
+}
+
+// ageText says how old the data of this host are.
+func ageText(newest time.Time) string {
+	if newest.IsZero() {
+		return "Nobody knows how old the data of this host are."
+	}
+	return fmt.Sprintf("The newest transaction of this host is from %s at the latest, at least %v ago. Later ones are lost.",
+		newest.Local().Format(time.DateTime), time.Since(newest).Round(time.Second))
+}
+
+// lossPlan returns what an operator reads before hosts are given up.
+func (c *Commands) lossPlan(alias string, lost []netip.Addr, newest time.Time) []control.Step {
+	return []control.Step{
+		{Alias: alias, Text: ageText(newest)},
+		{Alias: alias, Text: fmt.Sprintf("%s becomes the primary without %s.", c.label(c.View().Self()), c.labels(lost))},
+		{Alias: alias, Text: "If they are only cut off and still run, there are TWO PRIMARIES, and two holders of each exclusive service. " +
+			"Nobody can see that from here. What they accept meanwhile is set aside later."},
+	}
+}
+
+// recoverHere starts a new arbiter on this host, with the newest leases that the remaining hosts know.
+func (c *Commands) recoverHere(ctx context.Context, lost []netip.Addr) error {
+	var hosts []netip.Addr
+	for m := range c.View().Members() {
+		if m.Status == catalog.Alive && !slices.Contains(lost, m.Owner) {
+			hosts = append(hosts, m.Owner)
+		}
+	}
+	asking, cancel := context.WithTimeout(ctx, exclusive.Patience)
+	defer cancel()
+	known := map[string]arbiter.Lease{}
+	for _, leases := range leasesRequest.AskAll(asking, c.Peers, hosts, call.Nothing{}) {
+		arbiter.KeepNewer(known, leases)
+	}
+	if err := c.Leases.Arbiter.RecoverAway(ctx, known); err != nil {
+		return c.failed(ctx, "", fmt.Sprintf("recover the arbiter without %v", lost), control.Errorf(control.Conflict, "%w", err))
+	}
+	c.commanded(ctx, "", "recovered the arbiter without %v", lost)
+	return nil
+}
