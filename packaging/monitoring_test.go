@@ -31,7 +31,7 @@ func TestAlerts(t *testing.T) {
 
 // Prometheus accepts the prometheus.yml of the manual. It loads the alerts, and has the job that they select.
 func TestPrometheusFileOfTheManual(t *testing.T) {
-	page, err := os.ReadFile("../docs/monitoring.md")
+	page, err := os.ReadFile("../docs/operate/monitoring.md")
 	rules, err2 := os.ReadFile("prometheus/murakumo.rules.yml")
 	if err := errors.Join(err, err2); err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func TestPrometheusFileOfTheManual(t *testing.T) {
 	file := regexp.MustCompile("(?s)```yml\n(.*?)```").FindSubmatch(page)
 	job := regexp.MustCompile(`job="(\w+)"`).FindSubmatch(rules)
 	if file == nil || job == nil {
-		t.Fatal("docs/monitoring.md has no block of yml, or no alert selects a job")
+		t.Fatal("docs/operate/monitoring.md has no block of yml, or no alert selects a job")
 	}
 	if !regexp.MustCompile(`job_name: ` + string(job[1]) + `\s`).Match(file[1]) {
 		t.Errorf("the alerts select the job %s, which the file lacks", job[1])

@@ -53,6 +53,11 @@ contents:
 
   - {src: "${REFERENCE}/doc/*.md", dst: /usr/share/doc/murakumo/, expand: true}
   - {src: "${REFERENCE}/doc/*.svg", dst: /usr/share/doc/murakumo/, expand: true}
+  - {type: tree, src: "${REFERENCE}/doc/start", dst: /usr/share/doc/murakumo/start, expand: true}
+  - {type: tree, src: "${REFERENCE}/doc/services", dst: /usr/share/doc/murakumo/services, expand: true}
+  - {type: tree, src: "${REFERENCE}/doc/databases", dst: /usr/share/doc/murakumo/databases, expand: true}
+  - {type: tree, src: "${REFERENCE}/doc/operate", dst: /usr/share/doc/murakumo/operate, expand: true}
+  - {type: tree, src: "${REFERENCE}/doc/reference", dst: /usr/share/doc/murakumo/reference, expand: true}
   - {type: tree, src: "${REFERENCE}/doc/examples", dst: /usr/share/doc/murakumo/examples, expand: true}
   - {type: tree, src: "${REFERENCE}/doc/packaging", dst: /usr/share/doc/murakumo/packaging, expand: true}
   - {src: "${REFERENCE}/CHANGELOG.md", dst: /usr/share/doc/murakumo/CHANGELOG.md, expand: true}

@@ -71,7 +71,7 @@ func TestPagesShowTheVersion(t *testing.T) {
 	number, _, _ := strings.Cut(Version(), "-")
 	for page, pattern := range map[string]string{
 		"docs/README.md":  `^# .* (\S+)\n`,
-		"docs/install.md": `murakumo_([0-9.]+)-1`,
+		"docs/start/install.md": `murakumo_([0-9.]+)-1`,
 		"CHANGELOG.md":    `\n## (\S+)`,
 	} {
 		if found := regexp.MustCompile(pattern).FindStringSubmatch(read(t, "../"+page)); found == nil || found[1] != number {

@@ -19,19 +19,19 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestAPIDocumentation runs all examples of docs/api.md in order against a real daemon
+// TestAPIDocumentation runs all examples of docs/reference/api.md in order against a real daemon
 // with a peer, and compares the responses. Addresses are on loopback. Times and
 // durations may differ.
 func TestAPIDocumentation(t *testing.T) {
 	needs.Long(t)
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/api.md")
+	text, err := os.ReadFile("../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	blocks := regexp.MustCompile("(?s)```console\n(.*?)```").FindAllStringSubmatch(string(text), -1)
 	if len(blocks) < 12 {
-		t.Fatalf("docs/api.md has only %d examples", len(blocks))
+		t.Fatalf("docs/reference/api.md has only %d examples", len(blocks))
 	}
 	socket := documentedHosts(t)
 	send := func(ctx context.Context, c curl) (io.ReadCloser, error) {

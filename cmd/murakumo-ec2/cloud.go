@@ -28,7 +28,7 @@ type cloudCommands struct {
 }
 
 const (
-	cloudText     = `The daemon runs this program for an alias with the key cloud. "where" prints here, elsewhere or free. "take" brings the address to this machine. "ready" tests whether that would work, and changes nothing. /usr/share/doc/murakumo/clouds.md has the permissions.`
+	cloudText     = `The daemon runs this program for an alias with the key cloud. "where" prints here, elsewhere or free. "take" brings the address to this machine. "ready" tests whether that would work, and changes nothing. /usr/share/doc/murakumo/services/clouds.md has the permissions.`
 	cloudStatuses = `0 done, 1 take failed or ready found an obstacle, 2 usage error, 3 where or ready got no answer`
 )
 
@@ -61,7 +61,7 @@ func (r request) trace(e *env) func(string) {
 	return e.message
 }
 
-// serve calls the driver and prints its answer, as docs/clouds.md specifies.
+// serve calls the driver and prints its answer, as docs/services/clouds.md specifies.
 func (r request) serve(ctx context.Context, e *env, d driver.Driver) error {
 	addr := r.Address.Unmap()
 	if !addr.IsGlobalUnicast() || addr.Zone() != "" {

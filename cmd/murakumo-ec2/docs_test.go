@@ -14,10 +14,10 @@ import (
 	"murakumo/internal/config"
 )
 
-// docs/ec2.md has every command and flag. Its policies are JSON and have every permission that
+// docs/reference/ec2.md has every command and flag. Its policies are JSON and have every permission that
 // the help names. Its sample configuration is valid.
 func TestDocs(t *testing.T) {
-	b, err := os.ReadFile("../../docs/ec2.md")
+	b, err := os.ReadFile("../../docs/reference/ec2.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func flagHelp(cmd *kong.Node) string {
 
 // Each command's help names the permissions of its row.
 func TestHelpNamesPermissions(t *testing.T) {
-	b, err := os.ReadFile("../../docs/ec2.md")
+	b, err := os.ReadFile("../../docs/reference/ec2.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,9 +129,9 @@ func TestHelpNamesPermissions(t *testing.T) {
 	}
 }
 
-// docs/clouds.md has every flag and variable of murakumo-cloud.
+// docs/services/clouds.md has every flag and variable of murakumo-cloud.
 func TestCloudDocs(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/clouds.md")
+	doc, err := os.ReadFile("../../docs/services/clouds.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -133,7 +133,7 @@ func run(ctx context.Context, args []string, e *env) int {
 }
 
 const (
-	description = `The EC2 toolbox of Murakumo. "murakumo-ec2 COMMAND --help" has examples; docs/ec2.md has the permissions that each command needs.
+	description = `The EC2 toolbox of Murakumo. "murakumo-ec2 COMMAND --help" has examples; docs/reference/ec2.md has the permissions that each command needs.
 
 Exit status: ` + statuses + `.`
 	statuses = `0 done, 1 failed, 2 usage error, 3 check and events got no response, 4 another host has the resource`
@@ -146,7 +146,7 @@ func describe(model *kong.Application) *reference.Program {
 		Section: 1,
 		Summary: "show what there is in EC2, and move a service to this instance",
 		Usage:   []string{"murakumo-ec2 COMMAND [flags]"},
-		Text:    "Each command works as a hook of murakumo(8), from scripts, and by hand. /usr/share/doc/murakumo/ec2.md has the permissions that it needs.",
+		Text:    "Each command works as a hook of murakumo(8), from scripts, and by hand. /usr/share/doc/murakumo/reference/ec2.md has the permissions that it needs.",
 		Exit:    statuses,
 		SeeAlso: []string{"murakumo(8)", "murakumo-cloud(1)"},
 	})

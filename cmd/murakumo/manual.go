@@ -73,7 +73,7 @@ The least that works:
 
 Lists are texts with commas, or YAML sequences. Times are seconds, or have a unit: 250ms, 1m30s. Commands run without a shell.
 
-/usr/share/murakumo/murakumo.yml is a sample with every key, and /usr/share/doc/murakumo/configuration.md has more examples.`}}
+/usr/share/murakumo/murakumo.yml is a sample with every key, and /usr/share/doc/murakumo/reference/configuration.md has more examples.`}}
 	for _, table := range config.Reference() {
 		s := reference.Section{Title: strings.ToUpper(table.Section)}
 		if table.Under != "" {

@@ -59,7 +59,7 @@ var serverKeys = slices.Concat([]key[Database]{
 	{"unit", of(func(d *Database) *string { return &d.Unit }, oneWord("the name of a systemd unit")), "", AtStart, Own,
 		"systemd unit of the server, if it is not the one that the distribution has for the data folder."},
 	{"may-differ", of(func(d *Database) *[]string { return &d.MayDiffer }, listing("names", "names of settings", parseExemption, tree.Text)), "", AtReload, Own,
-		"What [differs on purpose](databases.md#hosts-are-compared) between this host and the others: names of settings, libraries, locales or plugins, and `pg_hba.conf`."},
+		"What [differs on purpose](../databases/databases.md#hosts-are-compared) between this host and the others: names of settings, libraries, locales or plugins, and `pg_hba.conf`."},
 })
 
 var isExemption = regexp.MustCompile(`^[\w./@+-]{1,100}$`).MatchString
@@ -111,10 +111,10 @@ func replicaKeys(synchronous string) []key[Database] {
 		{"confirms", of(func(d *Database) *bool { return &d.Confirms }, boolean), "true", AtStart, Own,
 			"With `false`, no commit waits for this host, for example because it is far away. Hosts can differ."},
 		{"sites", of(func(d *Database) *catalog.Shape { return &d.Sites }, shapes), "", AtStart, Equal,
-			"[How the database uses sites](databases.md#sites). With `zones`, a commit waits for a replica in another site. With `disaster-recovery`, " +
+			"[How the database uses sites](../databases/zones.md). With `zones`, a commit waits for a replica in another site. With `disaster-recovery`, " +
 				"it waits only within the site of the primary, which only an operator moves to another site. Not for Redis or a program."},
 		{"key", databaseKeys.protects().notCompared(), "", AtReload, Equal,
-			"A [secret that only the data hosts have](database-key.md). A new database needs it. With the word `auth-key`, each host of the cluster can copy the data. " +
+			"A [secret that only the data hosts have](../databases/database-key.md). A new database needs it. With the word `auth-key`, each host of the cluster can copy the data. " +
 				"A value that begins with `/` is the path of a file that contains it. In a sequence, the passwords follow from the first one."},
 	}
 }

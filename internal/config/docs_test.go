@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config/tree"
+	"murakumo/internal/testkit/manual"
 )
 
 // docs returns a document of the project.
@@ -24,9 +25,9 @@ func docs(t *testing.T, path string) string {
 	return string(data)
 }
 
-// The tables in docs/configuration.md match the tables of keys.
+// The tables in docs/reference/configuration.md match the tables of keys.
 func TestReference(t *testing.T) {
-	const path = "docs/configuration.md"
+	const path = "docs/reference/configuration.md"
 	text := docs(t, path) + "\n" // the last table ends as the others do
 	for _, table := range Reference() {
 		start := strings.Index(text, "\n## "+table.Section+"\n")
@@ -60,11 +61,11 @@ func TestDocumentedChecks(t *testing.T) {
 	checks := map[string]bool{}
 	for _, s := range expr.Signatures() {
 		checks[s.Name] = true
-		if line := "- `" + s.String() + "`\n"; !strings.Contains(docs(t, "docs/checks.md"), line) {
-			t.Errorf("docs/checks.md has no line %s\tadd it to the list, with a sentence", line)
+		if line := "- `" + s.String() + "`\n"; !strings.Contains(docs(t, "docs/services/checks.md"), line) {
+			t.Errorf("docs/services/checks.md has no line %s\tadd it to the list, with a sentence", line)
 		}
 	}
-	for _, path := range []string{"docs/checks.md", "docs/configuration.md", "packaging/murakumo.yml"} {
+	for _, path := range []string{"docs/services/checks.md", "docs/reference/configuration.md", "packaging/murakumo.yml"} {
 		for _, name := range regexp.MustCompile(`\b[a-z]+_(check|get|match)\b`).FindAllString(docs(t, path), -1) {
 			if !checks[name] {
 				t.Errorf("%s names %s, which does not exist", path, name)
@@ -78,11 +79,14 @@ var yamlBlock = regexp.MustCompile("(?s)```yaml\n(.*?)```")
 // pages returns the paths of the documents with examples of the configuration.
 func pages(t *testing.T) []string {
 	t.Helper()
-	all, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(all) == 0 {
-		t.Fatal("no documents", err)
+	all := []string{"README.md", "docs/limits.md"}
+	for _, part := range manual.Parts {
+		found, err := filepath.Glob("../../docs/" + part + "/*.md")
+		if err != nil || len(found) == 0 {
+			t.Fatal("no documents", part, err)
+		}
+		all = append(all, found...)
 	}
-	all = append(all, "../../README.md")
 	for i := range all {
 		all[i] = strings.TrimPrefix(all[i], "../../")
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // keepalivedManual is the section of the manual for files of keepalived.
-const keepalivedManual = `"From keepalived" in /usr/share/doc/murakumo/migration.md`
+const keepalivedManual = `"From keepalived" in /usr/share/doc/murakumo/start/migration.md`
 
 // keepalivedWords has what to write instead of words of keepalived.
 var keepalivedWords = map[string]string{

@@ -8,7 +8,7 @@ import (
 )
 
 // key is one row of a table of keys. It describes a key of a mapping that is read into a T. The
-// parser, mrkmctl yaml, the JSON Schema, the reference in docs/configuration.md, the reload and the
+// parser, mrkmctl yaml, the JSON Schema, the reference in docs/reference/configuration.md, the reload and the
 // comparison of hosts follow from it.
 type key[T any] struct {
 	name  string

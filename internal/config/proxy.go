@@ -118,13 +118,13 @@ var proxyKeys = []key[Proxy]{
 	{"accept-proxy-from", of(func(p *Proxy) *[]netip.Prefix { return &p.AcceptProxyFrom }, trustedProxies), "", AtReload, EqualAtVIP,
 		"Clients that must begin with a PROXY header, such as another load balancer."},
 	{"check", of(func(p *Proxy) **expr.Script { return &p.Check }, realCheck(backendScript)), "", AtReload, EqualAtVIP,
-		"A [check](checks.md) of each backend of a list, by default at the address and port of the backend. Two failures in a row take a backend out, two successes bring it back."},
+		"A [check](../services/checks.md) of each backend of a list, by default at the address and port of the backend. Two failures in a row take a backend out, two successes bring it back."},
 	{"check-interval", of(func(p *Proxy) *time.Duration { return &p.CheckInterval }, duration(minTime, maxTime)), "5", AtReload, UsualAtVIP,
 		"Time between checks."},
 	{"check-timeout", of(func(p *Proxy) *time.Duration { return &p.CheckTimeout }, duration(minTime, maxTime)), "5", AtReload, UsualAtVIP,
 		"A check that takes longer has failed."},
 	{"scripts", of(func(p *Proxy) *bool { return &p.KeepalivedScripts }, scriptManner).unless(func(p *Proxy) bool { return !p.KeepalivedScripts }), "murakumo", AtReload, UsualAtVIP,
-		"`keepalived`: the programs of `check` start and end [as under keepalived](hooks.md#scripts-of-keepalived)."},
+		"`keepalived`: the programs of `check` start and end [as under keepalived](../services/hooks.md#scripts-of-keepalived)."},
 }
 
 // proxyBackendKeys are the keys of a backend that is a mapping.

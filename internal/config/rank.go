@@ -42,7 +42,7 @@ func (d *Duty) RankWith(failed FailedChecks) uint8 {
 
 var rankCheckKeys = append([]key[RankCheck]{
 	{"check", of(func(c *RankCheck) **expr.Script { return &c.Script }, scriptText), required, AtReload, Own,
-		"The [check](checks.md), such as `tcp_check 80`."},
+		"The [check](../services/checks.md), such as `tcp_check 80`."},
 	{"weight", of(func(c *RankCheck) *int { return &c.Weight }, integer(-maxChangedRank, maxChangedRank)), required, AtReload, Own,
 		"A positive weight is added to the rank while the check succeeds, a negative one while it fails."},
 }, ruleKeys(func(c *RankCheck) *failover.HealthRule { return &c.Rule }, "1", "2", func(*RankCheck) bool { return false }, need{})...)

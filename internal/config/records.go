@@ -197,7 +197,7 @@ var aliasKeys = slices.Concat(recordKeys, dutyKeys)
 // recordKeys are those of its record.
 var recordKeys = []key[aliasEntry]{
 	{"name", of(func(a *aliasEntry) *string { return &a.Name }, textBy("a name", (*loader).aliasName)).notCompared(), required, AtReload, Equal,
-		"Name without `domain`. It can be a [wildcard](dns.md#wildcards), in quotes: `'*.apps'`."},
+		"Name without `domain`. It can be a [wildcard](../services/dns.md#wildcards), in quotes: `'*.apps'`."},
 	{"ttl", of(func(a *aliasEntry) *uint32 { return &a.TTL }, integer[uint32](0, catalog.MaxTTL)), "60", AtReload, Usual,
 		"Time in seconds that clients may keep the record."},
 	{"priority", of(func(a *aliasEntry) *catalog.Priority { return &a.Priority },

@@ -10,7 +10,7 @@ import (
 
 // Table describes the keys of a mapping, for manuals.
 type Table struct {
-	Section string // of docs/configuration.md
+	Section string // of docs/reference/configuration.md
 	Under   string // the path of the mapping, with a dot at its end; "" for the whole file
 	Keys    []KeyText
 }

@@ -18,18 +18,18 @@ import (
 
 // kinds has what the manual says about each kind.
 var kinds = map[problem.Kind]string{
-	problem.KindArbiter:       "The voters or the leases of [exclusive aliases](exclusive.md).",
+	problem.KindArbiter:       "The voters or the leases of [exclusive aliases](../services/exclusive.md).",
 	problem.KindConfiguration: "The file of a host, or a program or file that it names.",
 	problem.KindContested:     "Another machine has a virtual IP or the address of a host, too.",
 	problem.KindDaemon:        "A part of the daemon does not work.",
-	problem.KindDatabase:      "A [replicated database](databases.md).",
+	problem.KindDatabase:      "A [replicated database](../databases/databases.md).",
 	problem.KindDead:          "A host does not respond.",
 	problem.KindDiskFull:      "A disk has no space left.",
 	problem.KindDiskSlow:      "Writes to a disk take over 0.5 s, and a database or leases wait for them.",
 	problem.KindFlapping:      "A service left a host three times in 15 minutes, and that may go on.",
 	problem.KindHeld:          "An [order](commands.md#taking-a-host-out) of an operator. An order with an end is a problem only if it harms a service.",
 	problem.KindIgnored:       "A host publishes a name that belongs to other hosts.",
-	problem.KindListener:      "A listener of the [load balancer](load-balancer.md).",
+	problem.KindListener:      "A listener of the [load balancer](../services/load-balancer.md).",
 	problem.KindNoDNS:         "The DNS server of a host.",
 	problem.KindOutside:       "A host takes no part in the cluster.",
 	problem.KindService:       "A service is down, has no standby, or does not work on one host.",
@@ -45,7 +45,7 @@ const faultsHeading = `
 
 A fault is the precise cause of a problem of a database. Its reason is part of the problem's reason. Its remedy, if it has one, replaces the problem's remedy.
 The code, the severity and the alert of the problem stay the same. [The API](api.md#get-v1problems) and the journal have the faults beside that code, and
-[the metrics](monitoring.md) have a series for each.
+[the metrics](../operate/monitoring.md) have a series for each.
 
 | fault | meaning | reason | what to do |
 | --- | --- | --- | --- |
@@ -53,7 +53,7 @@ The code, the severity and the alert of the problem stay the same. [The API](api
 
 // TestProblemsPage: the manual has all rows. The text before the first kind is written by hand.
 func TestProblemsPage(t *testing.T) {
-	golden.Files(t, "../../docs/problems.md", func(_ *testing.T, text string) string {
+	golden.Files(t, "../../docs/reference/problems.md", func(_ *testing.T, text string) string {
 		introduction, _, _ := strings.Cut(text, "\n## ")
 		cell := strings.NewReplacer("|", `\|`, "<", `\<`, "*", `\*`, "[", `\[`, "\n", " ").Replace
 		remedy := func(row problem.Row) string {

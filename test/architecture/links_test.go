@@ -14,6 +14,8 @@ var (
 	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	link    = regexp.MustCompile(`\[[^\]]*\]\(([^)\s]+)\)`)
 	dropped = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+
+	forContributors = regexp.MustCompile(`/docs/(contributing|decisions)/`)
 )
 
 // anchors returns the anchors of a document, as GitHub makes them from its headings.
@@ -65,12 +67,12 @@ func TestLinks(t *testing.T) {
 			}
 		}
 	}
-	pages, err := filepath.Glob(root + "/docs/*.md")
+	pages, err := filepath.Glob(root + "/docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("no pages", err)
 	}
 	for _, page := range pages {
-		if !linked[page] && filepath.Base(page) != "README.md" {
+		if !linked[page] && !forContributors.MatchString(page) {
 			t.Errorf("docs/README.md does not link to %s", page)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestOutsideLoadBalancer: HAProxy and two hosts with the files of docs/networks.md, and a client that asks all the time. While the
+// TestOutsideLoadBalancer: HAProxy and two hosts with the files of docs/services/networks.md, and a client that asks all the time. While the
 // daemons restart, each probe has a response, and the same status as before. The client follows a move, a drain and a failure.
 func TestOutsideLoadBalancer(t *testing.T) {
 	parallel(t)
@@ -120,14 +120,14 @@ func TestStatusOfDatabase(t *testing.T) {
 	awaitStatuses(t, "no replica is left", paths, map[*host]string{all[0]: "200 200 200 200", all[2]: "503 503 503 503"})
 }
 
-// sampleOfNetworks returns the first sample of docs/networks.md in a language.
+// sampleOfNetworks returns the first sample of docs/services/networks.md in a language.
 func sampleOfNetworks(t *testing.T, language string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/networks.md")
+	page, err := os.ReadFile("../../docs/services/networks.md")
 	must(t, err)
 	_, rest, found := strings.Cut(string(page), "```"+language+"\n")
 	if !found {
-		t.Fatalf("docs/networks.md has no sample in %s", language)
+		t.Fatalf("docs/services/networks.md has no sample in %s", language)
 	}
 	sample, _, _ := strings.Cut(rest, "```")
 	return sample

@@ -48,7 +48,7 @@ type benchResults map[string][]benchResult
 
 // TestBesidePatroni measures what events on the primary cost the clients of PostgreSQL, with Murakumo
 // and then with Patroni. Both get three hosts with systemd and a disk each, the same data and the same
-// clients. It prints the table of docs/performance.md, and the logs of each event that misses its goal.
+// clients. It prints the table of docs/reference/performance.md, and the logs of each event that misses its goal.
 // Only a lost row or a cluster that does not recover fails the test: times depend on the machine.
 func TestBesidePatroni(t *testing.T) {
 	needs.OnlySoak(t)

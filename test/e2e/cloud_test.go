@@ -209,7 +209,7 @@ func TestCloudPostgres(t *testing.T) {
 	mustBeRight(t, f.moved(0, 1, last))
 }
 
-// TestEC2Faults has the file of docs/ec2.md, with the real murakumo-ec2 as on-activate and verify.
+// TestEC2Faults has the file of docs/reference/ec2.md, with the real murakumo-ec2 as on-activate and verify.
 func TestEC2Faults(t *testing.T) {
 	needs.OnlySoak(t)
 	parallel(t)

@@ -161,18 +161,18 @@ func (s *session) read(t *testing.T) guide {
 	}
 }
 
-// shows compares the table of mrkmctl with that in docs/try.md and returns the difference. The number
+// shows compares the table of mrkmctl with that in docs/start/try.md and returns the difference. The number
 // of blanks does not matter.
 func (s *session) shows(t *testing.T, g guide) string {
 	t.Helper()
-	readme, err := os.ReadFile(filepath.Join(top(t), "docs/try.md"))
+	readme, err := os.ReadFile(filepath.Join(top(t), "docs/start/try.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(readme), "```\nOK:")
 	table, _, ok := strings.Cut("OK:"+rest, "```")
 	if !ok {
-		t.Fatal("docs/try.md has no table")
+		t.Fatal("docs/start/try.md has no table")
 	}
 	out, err := s.sh(t, g.table)
 	if err != nil {
@@ -186,7 +186,7 @@ func (s *session) shows(t *testing.T, g guide) string {
 		return strings.Join(lines, "\n")
 	}
 	if squeeze(out) != squeeze(table) {
-		return fmt.Sprintf("%s:\n%swant, as in docs/try.md:\n%s", g.table, out, table)
+		return fmt.Sprintf("%s:\n%swant, as in docs/start/try.md:\n%s", g.table, out, table)
 	}
 	return ""
 }
@@ -218,7 +218,7 @@ func (s *session) answers(t *testing.T, g guide, addr string, nodes ...string) f
 	}
 }
 
-// TestDev follows the steps of docs/try.md, without privileges.
+// TestDev follows the steps of docs/start/try.md, without privileges.
 func TestDev(t *testing.T) {
 	parallel(t)
 	s := open(t, true, nil, filepath.Join(binaries(t), "murakumo"), "dev")

@@ -13,7 +13,7 @@
 //	go test -v ./test/e2e -run TestFailoverEC2       # half a minute
 //
 // TestCloud has the key cloud: a fake cloud changes the route of a router, and a client measures. make soak adds an outage of the
-// API, a slow move and a partition, also with PostgreSQL (TestCloudPostgres) and with the hooks of docs/ec2.md (TestEC2Faults).
+// API, a slow move and a partition, also with PostgreSQL (TestCloudPostgres) and with the hooks of docs/reference/ec2.md (TestEC2Faults).
 //
 //	go test -v ./test/e2e -run 'TestCloud$'          # a quarter of a minute
 //
@@ -95,13 +95,13 @@
 //
 //	go test -v ./test/e2e -run TestUpgrade           # half a minute
 //
-// TestSecondary transfers the zone to NSD, also over TLS, and to Knot. TestDev follows the first steps of docs/try.md with
+// TestSecondary transfers the zone to NSD, also over TLS, and to Knot. TestDev follows the first steps of docs/start/try.md with
 // `murakumo dev`, as a user without privileges. TestMakeRun starts the same cluster with make.
 //
-// In make soak, TestPatroni follows docs/patroni.md, and TestPostgresSettings changes settings and limits under a writer.
+// In make soak, TestPatroni follows docs/start/patroni.md, and TestPostgresSettings changes settings and limits under a writer.
 //
 // TestExamples follows the README of each folder in examples. TestRouted does so with BIRD, and then measures failovers.
-// In make soak, TestKubernetes follows docs/kubernetes.md with real API servers, under a client's watch.
+// In make soak, TestKubernetes follows docs/services/kubernetes.md with real API servers, under a client's watch.
 // TestOutsideLoadBalancer has HAProxy in front of two hosts, and TestIdleConnections a scanner beside it.
 //
 // Package install has the tests of packages, murakumo init and the Ansible role. Package container starts the hosts for

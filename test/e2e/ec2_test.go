@@ -212,10 +212,10 @@ func (c *cloud) configure(t *testing.T, h *host, x timing) {
 	}
 }
 
-// configureAsInManual writes the host's file with the sample of docs/ec2.md.
+// configureAsInManual writes the host's file with the sample of docs/reference/ec2.md.
 func (c *cloud) configureAsInManual(t *testing.T, h *host) {
 	t.Helper()
-	manual, err := os.ReadFile(filepath.Join(top(t), "docs/ec2.md"))
+	manual, err := os.ReadFile(filepath.Join(top(t), "docs/reference/ec2.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

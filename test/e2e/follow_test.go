@@ -13,15 +13,15 @@ import (
 	"time"
 )
 
-// This file has what the tests of docs/follow.md share: hosts that are set up by that page, and a client that finds the address.
+// This file has what the tests of docs/services/follow.md share: hosts that are set up by that page, and a client that finds the address.
 
 // followVIP is the address that Murakumo moves. vip-manager has vip.
 const followVIP = "10.0.0.101"
 
-// followPage returns the first match of a pattern in a section of docs/follow.md.
+// followPage returns the first match of a pattern in a section of docs/services/follow.md.
 func followPage(t *testing.T, section, pattern string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/follow.md")
+	page, err := os.ReadFile("../../docs/services/follow.md")
 	must(t, err)
 	_, text, _ := strings.Cut(string(page), "\n## "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")

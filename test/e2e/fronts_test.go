@@ -92,7 +92,7 @@ func (c *clients) behindResolved(t *testing.T) {
 	for _, tt := range []struct{ name, server, settings, unsigned string }{
 		{"DNSSEC=no", clientsServer, "DNSSEC=no", ""},
 		{"DNSSEC=allow-downgrade", clientsServer6, "DNSSEC=allow-downgrade", ""},
-		// As in docs/dns.md. In this network, example.org is not signed either.
+		// As in docs/services/dns.md. In this network, example.org is not signed either.
 		{"DNSSEC=yes", clientsServer, "DNSSEC=yes", "corp.example\n10.in-addr.arpa\nd.f.ip6.arpa\nexample.org\n"},
 		{"DNSOverTLS=yes", clientsServer + "#" + clientsName, "DNSSEC=no\nDNSOverTLS=yes", ""},
 	} {

@@ -41,10 +41,10 @@ func kubernetesFile(t *testing.T, distribution string) string {
 	return contentOf(t, filepath.Join(kubernetesExample, distribution, "murakumo.d/api.yml"))
 }
 
-// TestKubernetesPage: the files of docs/kubernetes.md are those of the example, which TestKubernetes runs.
+// TestKubernetesPage: the files of docs/services/kubernetes.md are those of the example, which TestKubernetes runs.
 func TestKubernetesPage(t *testing.T) {
 	var shown []string
-	for _, block := range regexp.MustCompile("(?s)```yml\n(.*?)```").FindAllStringSubmatch(contentOf(t, "../../docs/kubernetes.md"), -1) {
+	for _, block := range regexp.MustCompile("(?s)```yml\n(.*?)```").FindAllStringSubmatch(contentOf(t, "../../docs/services/kubernetes.md"), -1) {
 		shown = append(shown, block[1])
 	}
 	files := []string{contentOf(t, kubernetesExample+"/server-01/murakumo.yml"), kubernetesFile(t, "kubeadm"), kubernetesFile(t, "k3s"), kubernetesFile(t, "rke2")}
@@ -66,7 +66,7 @@ type controlPlane struct {
 	client *apiClient
 }
 
-// TestKubernetes follows docs/kubernetes.md and its example with real API servers that allow no anonymous access.
+// TestKubernetes follows docs/services/kubernetes.md and its example with real API servers that allow no anonymous access.
 func TestKubernetes(t *testing.T) {
 	kubernetes, etcd := needs.Conda(t, "kubernetes-server-1.34"), needs.Conda(t, "etcd-3.4")
 	parallel(t)
@@ -139,7 +139,7 @@ func (c *controlPlane) install(t *testing.T, h *dataHost, programs string) {
 			container.Copy(t, first.Path(pki+"/"+file), h.Path(pki))
 		}
 	}
-	options := regexp.MustCompile(`kubeadm init (.*) --upload-certs`).FindStringSubmatch(contentOf(t, "../../docs/kubernetes.md"))[1]
+	options := regexp.MustCompile(`kubeadm init (.*) --upload-certs`).FindStringSubmatch(contentOf(t, "../../docs/services/kubernetes.md"))[1]
 	options = strings.Replace(options+" ", "10.0.0.1 ", h.addr+" ", 1) + "--kubernetes-version $(kubeadm version -o short)"
 	for _, phase := range []string{"certs all", "kubeconfig super-admin", "control-plane apiserver"} {
 		h.sh(t, "kubeadm init phase "+phase+" "+options)

@@ -150,11 +150,11 @@ func (h *dataHost) awaitPatroni(t *testing.T) {
 	})
 }
 
-// TestPatroni follows docs/patroni.md while a client writes. No data are copied, and no confirmed row is lost.
+// TestPatroni follows docs/start/patroni.md while a client writes. No data are copied, and no confirmed row is lost.
 func TestPatroni(t *testing.T) {
 	needs.OnlySoak(t)
 	parallel(t)
-	page, err := os.ReadFile("../../docs/patroni.md")
+	page, err := os.ReadFile("../../docs/start/patroni.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,10 +13,10 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// clientSettings returns the block of docs/database-clients.md that is marked with a word.
+// clientSettings returns the block of docs/databases/database-clients.md that is marked with a word.
 func clientSettings(t *testing.T, word string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/database-clients.md")
+	page, err := os.ReadFile("../../docs/databases/database-clients.md")
 	must(t, err)
 	_, rest, found := strings.Cut(string(page), "```"+word+"\n")
 	if !found {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// startProbed starts a host with the file of docs/networks.md, and with more lines for its alias.
+// startProbed starts a host with the file of docs/services/networks.md, and with more lines for its alias.
 func startProbed(t *testing.T, l *lab, more string) *host {
 	t.Helper()
 	h := l.addHost(t, "server-01", "10.0.0.11", "master", binaries(t))

@@ -48,13 +48,13 @@ func TestUnit(t *testing.T) {
 		s.wait(t, "active", func() string { return want(s.duty(t), "active") })
 		write(t, s.Path(drop+"old.conf"), "[Service]\nRestartKillSignal=SIGTERM\n", 0o644)
 		s.run(t, "systemctl", "daemon-reload")
-		page, err := os.ReadFile(filepath.Join(top(t), "docs/install.md"))
+		page, err := os.ReadFile(filepath.Join(top(t), "docs/start/install.md"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		const command = "systemctl kill --kill-who=main -s USR1 murakumo"
 		if !strings.Contains(string(page), "\n    "+command+"\n") {
-			t.Error("docs/install.md has another command")
+			t.Error("docs/start/install.md has another command")
 		}
 		before, kept := s.pid(t), strings.Count(s.log(), "keeping the duties of this node")
 		s.run(t, strings.Fields(command)...)

@@ -6,7 +6,7 @@ import "fmt"
 var contenders = map[string]func(h *host) []string{
 	"keepalived": (*host).keepalived,
 	"murakumo":   func(h *host) []string { return h.murakumo("") },
-	// The three keys of docs/failover.md.
+	// The three keys of docs/services/failover.md.
 	"murakumo-fast": func(h *host) []string {
 		return h.murakumo("\n    interval: 0.1\n    timeout: 0.3\n    takeover-after: 0.4")
 	},

@@ -1,5 +1,5 @@
 // Command failover measures what clients of a virtual IP get in 13 ordinary faults, with Murakumo and with
-// keepalived, and prints the table of docs/performance.md. Each trial has two hosts, a client and a switch in
+// keepalived, and prints the table of docs/reference/performance.md. Each trial has two hosts, a client and a switch in
 // network namespaces of its own. Trials mostly wait, so many run at once.
 //
 //	make bench-failover

@@ -4,8 +4,8 @@ import "murakumo/internal/lib/shell"
 
 // UnheardSite is a site, or hosts, where an operator may have promoted a database.
 type UnheardSite struct {
-	Alias, Awaited, Database string
-	Lost                     shell.Trusted
+	Alias, Awaited string
+	Database, Lost shell.Trusted
 }
 
 // SiteUnheard is the wait of a site that returns.

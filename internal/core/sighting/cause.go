@@ -38,7 +38,7 @@ type Cause struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Code is the kind of a cause, and a reason of docs/api.md. What a takeover waited for has its code of package cause.
+// Code is the kind of a cause, and a reason of docs/reference/api.md. What a takeover waited for has its code of package cause.
 type Code string
 
 // What ends the work of a host.

@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/database"
 )
 
-// Controller carries out the calls that docs/program.md describes. It needs no state of its own.
+// Controller carries out the calls that docs/reference/program.md describes. It needs no state of its own.
 // Status and Demote also run concurrently with other calls.
 type Controller interface {
 	// Status describes the server. With an error, only the facts Unready, Busy and Uptime are valid.

@@ -30,10 +30,10 @@ drain) ;;
 esac
 `
 
-// TestExampleOfTheManual runs the program in docs/program.md.
+// TestExampleOfTheManual runs the program in docs/reference/program.md.
 func TestExampleOfTheManual(t *testing.T) {
 	needs.Root(t)
-	manual, err := os.ReadFile("../../../docs/program.md")
+	manual, err := os.ReadFile("../../../docs/reference/program.md")
 	ok(t, err)
 	_, script, _ := strings.Cut(string(manual), "```sh\n")
 	script, _, _ = strings.Cut(script, "```")

@@ -153,7 +153,7 @@ func (a *Answer) continues(baseline Answer) bool {
 
 // hasOverwrittenTimeline reports whether a client has stored an earlier timeline, as with the keys of a dump.
 // That counts as a deletion. A restart or a copy brings older data with another run or another history.
-// A server that loads an old file while it runs is not noticed: see docs/redis.md.
+// A server that loads an old file while it runs is not noticed: see docs/databases/redis.md.
 func (a *Answer) hasOverwrittenTimeline(baseline Answer) bool {
 	isEarlier := a.hasTimeline() && a.systemID == baseline.systemID && a.number < baseline.trustedNumber
 	isSameHistory := a.HistoryID != "" && a.HistoryID == baseline.HistoryID

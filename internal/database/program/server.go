@@ -1,7 +1,7 @@
 // Package program is the driver for any server that six simple calls can control: the methods of a
 // [Controller]. It makes no decisions.
 //
-// [New] sends the calls to a program; docs/program.md describes its arguments and its output.
+// [New] sends the calls to a program; docs/reference/program.md describes its arguments and its output.
 // [Over] sends them to Go code, and [Serve] turns such code into a program.
 package program
 

@@ -45,7 +45,7 @@ func Serve(ctx context.Context, args []string) (string, error) {
 }
 
 // commandController is the controller of [Command]. A daemon has no call with which it kills the
-// server of a program, so halt and demote do that, as docs/program.md demands.
+// server of a program, so halt and demote do that, as docs/reference/program.md demands.
 type commandController struct{ *controller }
 
 func (c commandController) Halt(ctx context.Context) (program.Answer, error) {

@@ -123,7 +123,7 @@ func TestTakeoverAfterEviction(t *testing.T) {
 	first.want("0", "EXISTS", timelineKey)
 }
 
-// The limit that docs/redis.md states: when all servers have restarted, newer data without their
+// The limit that docs/databases/redis.md states: when all servers have restarted, newer data without their
 // place look older. People hear of the loss.
 func TestRestartsAfterEviction(t *testing.T) {
 	needs.Long(t)

@@ -11,7 +11,7 @@ import (
 
 // stepsOfManual returns the commands that change the password of the default user, and those for the user admin.
 func stepsOfManual(t *testing.T) (ofDefault, ofAdmin []string) {
-	page, err := os.ReadFile("../../../docs/redis.md")
+	page, err := os.ReadFile("../../../docs/databases/redis.md")
 	ok(t, err)
 	_, section, _ := strings.Cut(string(page), "## Changing the password\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -31,7 +31,7 @@ func TestUnappliedCommand(t *testing.T) {
 
 // With the users of the manual, a start keeps what a script has written.
 func TestUsersOfTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/redis.md")
+	manual, err := os.ReadFile("../../../docs/databases/redis.md")
 	ok(t, err)
 	users := regexp.MustCompile("(?m)^user default off[^`]*").Find(manual)
 	both(t, func(t *testing.T) {

@@ -219,7 +219,7 @@ func TestAppendOnly(t *testing.T) {
 }
 
 // Somebody has written appendonly only into the file. After a power failure, Redis starts without
-// its data, which are still in its last save. docs/redis.md has these steps.
+// its data, which are still in its last save. docs/databases/redis.md has these steps.
 func TestForgetsItsData(t *testing.T) {
 	both(t, func(t *testing.T) {
 		r := newRedis(t, 1, "save 3600 1")[0]

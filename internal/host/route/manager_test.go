@@ -142,7 +142,7 @@ func TestClean(t *testing.T) {
 	})
 }
 
-// TestKilledDaemon: what docs/failover.md says about routes when the virtual IPs of a killed daemon expire.
+// TestKilledDaemon: what docs/services/failover.md says about routes when the virtual IPs of a killed daemon expire.
 func TestKilledDaemon(t *testing.T) {
 	inNamespace(t, func(t *testing.T) {
 		var log logtest.Log

@@ -318,6 +318,6 @@ func (x *Duty) siteProblems() []problem.Problem {
 	}
 	database, words := cmp.Or(x.siteSubject(), databases[0]), x.LostWords(hosts)
 	return []problem.Problem{problem.SiteUnheard.With(problem.UnheardSite{
-		Alias: x.name, Awaited: strings.Join(words, " and "), Database: database, Lost: shell.Word(strings.Join(words, ",")),
+		Alias: x.name, Awaited: strings.Join(words, " and "), Database: shell.Word(database), Lost: shell.Word(strings.Join(words, ",")),
 	})}
 }

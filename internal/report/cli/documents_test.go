@@ -17,14 +17,14 @@ func TestDocumentedCommands(t *testing.T) {
 }
 
 func TestEveryCommandIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/commands.md")
+	page, err := os.ReadFile("../../../docs/reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, g := range table {
 		for _, c := range g.commands {
 			if !regexp.MustCompile("`(mrkmctl )?" + c.word + "[ `]").Match(page) {
-				t.Errorf("docs/commands.md lacks `%s`: add it to a table", c.word)
+				t.Errorf("docs/reference/commands.md lacks `%s`: add it to a table", c.word)
 			}
 		}
 	}

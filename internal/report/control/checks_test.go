@@ -94,10 +94,10 @@ func TestNoRequestTakesACommand(t *testing.T) {
 	}
 }
 
-// docs/api.md documents every request and no other. A test of mrkmctl runs its examples
+// docs/reference/api.md documents every request and no other. A test of mrkmctl runs its examples
 // against a real daemon.
 func TestEveryRequestIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/api.md")
+	text, err := os.ReadFile("../../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,19 +109,19 @@ func TestEveryRequestIsDocumented(t *testing.T) {
 	}
 	for _, request := range h.patterns {
 		if !slices.Contains(documented, request) {
-			t.Errorf("docs/api.md lacks the section ### %s", request)
+			t.Errorf("docs/reference/api.md lacks the section ### %s", request)
 		}
 	}
 	for _, request := range documented {
 		if !slices.Contains(h.patterns, request) {
-			t.Errorf("docs/api.md has %s, which newHandler does not serve", request)
+			t.Errorf("docs/reference/api.md has %s, which newHandler does not serve", request)
 		}
 	}
 }
 
 // The kinds come from the source, so a new one cannot be forgotten here.
 func TestEveryEventIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/api.md")
+	text, err := os.ReadFile("../../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestEveryEventIsDocumented(t *testing.T) {
 	}
 	for _, kind := range kinds {
 		if !strings.Contains(string(text), "`"+kind[1]+"`") {
-			t.Errorf("the table of events in docs/api.md lacks `%s`", kind[1])
+			t.Errorf("the table of events in docs/reference/api.md lacks `%s`", kind[1])
 		}
 	}
 }

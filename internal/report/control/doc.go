@@ -15,7 +15,7 @@
 //
 // # Requests
 //
-// docs/api.md documents every request, with examples that a test runs.
+// docs/reference/api.md documents every request, with examples that a test runs.
 //
 // A failure is {"error": "a sentence for the operator"} with an HTTP status for its
 // Kind. Unknown fields and parameters are errors. If a misspelt one were ignored, the

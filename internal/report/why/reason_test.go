@@ -200,13 +200,13 @@ func TestReasons(t *testing.T) {
 	}
 	for code := range produced {
 		if !slices.Contains(documented, code) {
-			t.Errorf("docs/api.md lacks %s", code)
+			t.Errorf("docs/reference/api.md lacks %s", code)
 		}
 	}
 }
 
 func documentedReasons(t *testing.T) (all []sighting.Code) {
-	page, err := os.ReadFile("../../../docs/api.md")
+	page, err := os.ReadFile("../../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,8 +57,8 @@ func TestExplain(t *testing.T) {
 
 func wantInManual(t *testing.T, text string) {
 	t.Helper()
-	if page, err := os.ReadFile("../../../docs/paged.md"); err != nil || !strings.Contains(string(page), "```\n"+text+"```\n") {
-		t.Errorf("docs/paged.md shows another output: %v\n%s", err, text)
+	if page, err := os.ReadFile("../../../docs/operate/paged.md"); err != nil || !strings.Contains(string(page), "```\n"+text+"```\n") {
+		t.Errorf("docs/operate/paged.md shows another output: %v\n%s", err, text)
 	}
 }
 

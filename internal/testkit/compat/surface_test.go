@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"murakumo/internal/testkit/manual"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -106,6 +107,10 @@ func keys(all lines, path string, schema any) {
 // documented returns what may be log messages in the manual of a source.
 func documented(t *testing.T, source string) (named []string) {
 	files, _ := filepath.Glob(filepath.Join(source, "docs/*.md"))
+	for _, part := range manual.Parts {
+		pages, _ := filepath.Glob(filepath.Join(source, "docs", part, "*.md"))
+		files = append(files, pages...)
+	}
 	for _, file := range files {
 		for _, span := range regexp.MustCompile("`([^`\n]+)`").FindAllStringSubmatch(read(t, file), -1) {
 			// What follows a colon or an ellipsis may differ: `sent notice: STATUS`, `cannot open the log file; …`.

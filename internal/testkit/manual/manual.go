@@ -11,6 +11,9 @@ import (
 	"testing"
 )
 
+// Parts are the folders of the manual in docs. The other folders are for contributors.
+var Parts = []string{"start", "services", "databases", "operate", "reference"}
+
 var (
 	block = regexp.MustCompile("(?ms)^```.*?^```|^    [^\n]*")
 	span  = regexp.MustCompile("`([^`]+)`")

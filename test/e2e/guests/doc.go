@@ -1,4 +1,4 @@
-// Package guests follows docs/nfs.md on three virtual machines, and then lets a client write to NFS through faults.
+// Package guests follows docs/services/nfs.md on three virtual machines, and then lets a client write to NFS through faults.
 // TestWatchdogs has three others, one with a watchdog that never fires. Only there does a daemon really reset its machine.
 //
 //	test/sandbox/guest

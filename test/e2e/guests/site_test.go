@@ -17,7 +17,7 @@ import (
 
 const (
 	top  = "../../.." // the folder of the module
-	page = "docs/nfs.md"
+	page = "docs/services/nfs.md"
 
 	// These two are longer than their defaults, because an emulated daemon can need seconds for a response.
 	lease, nodeLifetime = 20 * time.Second, 30 * time.Second

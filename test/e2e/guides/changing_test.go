@@ -14,7 +14,7 @@ import (
 
 // This file tests mrkmctl apply and edit, over the real ssh and sudo.
 
-const changing = "docs/changing.md"
+const changing = "docs/operate/changing.md"
 
 // webSite returns hosts with nginx and the service of the README. server-01 is active.
 func webSite(t *testing.T, servers int) *site {

@@ -46,7 +46,7 @@
 //
 // # A test
 //
-//	s := setUp(t, postgreSQL)         // follows docs/setup-postgresql.md
+//	s := setUp(t, postgreSQL)         // follows docs/start/setup-postgresql.md
 //	s.write()                         // a client adds a row
 //	s.replace("2026-03-01", today)    // in commands and outputs
 //	steps := s.run("docs/page.md", "A heading")

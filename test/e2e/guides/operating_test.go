@@ -7,7 +7,7 @@ import (
 )
 
 // The pages of these tests.
-const plannedWork, runningCluster = "docs/planned-work.md", "docs/cluster.md"
+const plannedWork, runningCluster = "docs/databases/planned-work.md", "docs/operate/cluster.md"
 
 // offerUpgrade gives apt a later package of PostgreSQL. It has the files and the scripts of the installed one, so
 // it stops, replaces and starts the server as a minor release does.

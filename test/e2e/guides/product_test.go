@@ -37,7 +37,7 @@ const (
 )
 
 var postgreSQL = product{
-	name: "PostgreSQL", page: "docs/setup-postgresql.md", setUp: []string{"Set up"}, service: "db",
+	name: "PostgreSQL", page: "docs/start/setup-postgresql.md", setUp: []string{"Set up"}, service: "db",
 	install: `sed -i 's/^shared_buffers.*/shared_buffers = 16MB/' /etc/postgresql/15/main/postgresql.conf; systemctl enable --now postgresql`,
 	fill: `sudo -u postgres psql -v ON_ERROR_STOP=1 -c "CREATE ROLE shop LOGIN PASSWORD 'secret'" -c 'CREATE DATABASE shop OWNER shop'
 		psql postgresql://shop:secret@127.0.0.1/shop -c 'CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1), (2), (3)'`,
@@ -47,7 +47,7 @@ var postgreSQL = product{
 }
 
 var mariaDB = product{
-	name: "MariaDB", page: "docs/setup-mariadb.md", setUp: []string{"Set up"}, service: "db",
+	name: "MariaDB", page: "docs/start/setup-mariadb.md", setUp: []string{"Set up"}, service: "db",
 	install: `printf '[mysqld]\ninnodb_buffer_pool_size = 32M\ninnodb_log_file_size = 16M\nskip_name_resolve\n' >/etc/mysql/mariadb.conf.d/55-small.cnf
 		systemctl enable --now mariadb`,
 	fill: `mariadb -e "CREATE DATABASE shop; GRANT ALL ON shop.* TO shop IDENTIFIED BY 'secret';
@@ -77,7 +77,7 @@ var mySQL = product{
 }
 
 var redis = product{
-	name: "Redis", page: "docs/setup-redis.md", setUp: []string{"Set up"}, service: "cache",
+	name: "Redis", page: "docs/start/setup-redis.md", setUp: []string{"Set up"}, service: "cache",
 	install: `systemctl enable --now redis-server`,
 	fill:    `redis-cli -e SADD orders 1 2 3`,
 	insert:  `printf 'SADD orders %d\nWAIT 1 2000\n' | ` + redisCLI + `| tail -n 1 | grep -x '[1-9]'`,

@@ -107,7 +107,7 @@ func rebootLoop(s *site) string {
 // request asks for a page until ctx is done, each time over a new connection. It returns the first failure.
 func (s *site) request(ctx context.Context, url string) error {
 	// It waits less than connect-timeout, so a request that goes to a host which is off fails.
-	client := http.Client{Timeout: 2500 * time.Millisecond, Transport: &http.Transport{DialContext: s.lan.Dial, DisableKeepAlives: true}}
+	client := http.Client{Timeout: 2500 * time.Millisecond, Transport: &http.Transport{DialContext: s.first.lan.Dial, DisableKeepAlives: true}}
 	pace := time.NewTicker(20 * time.Millisecond)
 	defer pace.Stop()
 	for count := 0; ; count++ {

@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-const restorePage = "docs/restore.md"
+const restorePage = "docs/databases/restore.md"
 
 // maxOwnCommands is how many commands a restore or a major upgrade may take beside the operator's own.
 const maxOwnCommands = 5
@@ -116,7 +116,7 @@ func TestMajorUpgrade(t *testing.T) {
 		first.sh("sed -i 's|postgresql/15/main|postgresql/17/main|' /etc/murakumo.d/db.yml; systemctl restart murakumo")
 		first.await("mrkmctl adopt db --replace --yes 2>&1 | grep 'server-02 cannot copy the new data: .* belongs to PostgreSQL 15'")
 	})
-	s.expectFewCommands(s.run("docs/major-upgrade.md", "Upgrade"))
+	s.expectFewCommands(s.run("docs/databases/major-upgrade.md", "Upgrade"))
 	s.finish()
 	s.moveTo("server-03")
 	s.finish()

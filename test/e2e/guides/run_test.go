@@ -36,7 +36,7 @@ func (s *site) before(text string, act func()) {
 	})
 }
 
-// run runs the commands below a heading of a page, such as docs/install.md, and returns them.
+// run runs the commands below a heading of a page, such as docs/start/install.md, and returns them.
 func (s *site) run(page, heading string) (steps []step) {
 	s.t.Helper()
 	text, err := os.ReadFile(filepath.Join(top, page))

@@ -7,11 +7,11 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// TestSecondSite: docs/sites.md leads through a drill, the loss of the first site, and its return without and with the link.
+// TestSecondSite: docs/databases/second-site.md leads through a drill, the loss of the first site, and its return without and with the link.
 func TestSecondSite(t *testing.T) {
 	needs.OnlySoak(t)
 	t.Parallel()
-	const page = "docs/sites.md"
+	const page = "docs/databases/second-site.md"
 	s := setUp(t, postgreSQL)
 	s.as("fra", s.running()...)
 	fra, ams := s.first, s.addSubnet("server-04", "server-05")

@@ -80,7 +80,7 @@ func (p product) at(addr string) product {
 // leave follows the page of the product to a single server without Murakumo, which has all rows and accepts writes.
 func (s *site) leave() {
 	s.t.Helper()
-	page := map[string]string{postgreSQL.name: "docs/postgresql.md", mariaDB.name: "docs/mysql.md"}[s.product.name]
+	page := map[string]string{postgreSQL.name: "docs/databases/postgresql.md", mariaDB.name: "docs/databases/mysql.md"}[s.product.name]
 	if page == "" {
 		return
 	}
@@ -92,7 +92,7 @@ func (s *site) leave() {
 	s.expectRows()
 }
 
-// TestInstall: docs/install.md leads to two hosts. The tests in ../install have the packages themselves.
+// TestInstall: docs/start/install.md leads to two hosts. The tests in ../install have the packages themselves.
 func TestInstall(t *testing.T) {
 	needs.OnlySoak(t)
 	t.Parallel()
@@ -101,7 +101,7 @@ func TestInstall(t *testing.T) {
 		h.sh("systemctl start nginx systemd-resolved; ln -sf /run/systemd/resolve/stub-resolv.conf /etc/resolv.conf")
 	}
 	s.replace("dpkg -i murakumo_*_amd64.deb", "true")
-	s.runAll("docs/install.md", "The first host", "The next host", "A further service")
-	s.run("docs/install.md", "How names are resolved")
+	s.runAll("docs/start/install.md", "The first host", "The next host", "A further service")
+	s.run("docs/start/install.md", "How names are resolved")
 	s.host("server-01").await("getent hosts web | grep -w 10.0.0.100")
 }

@@ -35,8 +35,8 @@ func TestAnsible(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if docs, err := os.ReadFile(filepath.Join(top(t), "docs/cluster.md")); err != nil || !strings.Contains(string(docs), "# inventory.yml\n"+string(example)+"```") {
-		t.Errorf("docs/cluster.md has another inventory.yml (%v)", err)
+	if docs, err := os.ReadFile(filepath.Join(top(t), "docs/operate/cluster.md")); err != nil || !strings.Contains(string(docs), "# inventory.yml\n"+string(example)+"```") {
+		t.Errorf("docs/operate/cluster.md has another inventory.yml (%v)", err)
 	}
 	inventory := regexp.MustCompile(`murakumo_package: .*`).ReplaceAllLiteralString(string(example), "murakumo_package: "+deb)
 	for _, h := range []*container.Host{a, b} {

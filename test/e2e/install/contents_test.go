@@ -23,7 +23,7 @@ const contents = `
 /usr/share/bash-completion/completions/murakumo
 /usr/share/doc/murakumo/examples/web/README.md
 /usr/share/doc/murakumo/hosts.svg
-/usr/share/doc/murakumo/install.md
+/usr/share/doc/murakumo/start/install.md
 /usr/share/doc/murakumo/third-party-licenses
 /usr/share/fish/vendor_completions.d/mrkmctl.fish
 /usr/share/fish/vendor_completions.d/murakumo.fish

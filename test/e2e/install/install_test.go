@@ -216,8 +216,8 @@ func TestInstall(t *testing.T) {
 	s.repository(s.b, dir)
 	// The daemon of an earlier release has just started its script when the upgrade replaces the file, so bash reads this one.
 	s.sh(s.b, "bash /usr/share/murakumo/murakumo-redis hello 2>&1 | grep 'unknown call \"hello\"'")
-	s.follow(s.a, "docs/daemon.md")
-	s.follow(s.a, "docs/commands.md")
+	s.follow(s.a, "docs/operate/daemon.md")
+	s.follow(s.a, "docs/reference/commands.md")
 }
 
 // files lists the files that a package or the daemon may leave behind.

@@ -52,8 +52,8 @@ func TestInstallFromKeepalived(t *testing.T) {
 		}
 	}
 	out := s.sh(s.b, from)
-	if docs, err := os.ReadFile(filepath.Join(top(t), "docs/migration.md")); err != nil || !strings.Contains(string(docs), "# "+from+"\n"+out+"```") {
-		t.Errorf("docs/migration.md shows another output (%v)", err)
+	if docs, err := os.ReadFile(filepath.Join(top(t), "docs/start/migration.md")); err != nil || !strings.Contains(string(docs), "# "+from+"\n"+out+"```") {
+		t.Errorf("docs/start/migration.md shows another output (%v)", err)
 	}
 	s.sh(s.b, "! systemctl is-active murakumo && ! systemctl is-enabled murakumo")
 	readme, err := os.ReadFile(example + "/README.md")

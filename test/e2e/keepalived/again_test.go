@@ -20,7 +20,7 @@ func TestTranslateAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../docs/migration.md")
+	page, err := os.ReadFile("../../../docs/start/migration.md")
 	documented := string(regexp.MustCompile(`murakumo init --force .*`).Find(page))
 	if documented == "" {
 		t.Fatalf("the manual has no command for that (%v)", err)

@@ -152,7 +152,7 @@ var (
 	joinLine     = regexp.MustCompile(`(?m)^  (murakumo init .*)$`)
 )
 
-// changeOver does what docs/migration.md and init say, and returns the remarks of init. If one of them blocks, keepalived goes on.
+// changeOver does what docs/start/migration.md and init say, and returns the remarks of init. If one of them blocks, keepalived goes on.
 func (l *lab) changeOver() (remarks []string) {
 	note := func(prefix, text string) {
 		if text = prefix + strings.TrimPrefix(text, "/etc/keepalived/"); !slices.Contains(remarks, text) {
