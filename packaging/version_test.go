@@ -70,9 +70,9 @@ func TestOrderOfPackages(t *testing.T) {
 func TestPagesShowTheVersion(t *testing.T) {
 	number, _, _ := strings.Cut(Version(), "-")
 	for page, pattern := range map[string]string{
-		"docs/README.md":  `^# .* (\S+)\n`,
+		"docs/README.md":        `^# .* (\S+)\n`,
 		"docs/start/install.md": `murakumo_([0-9.]+)-1`,
-		"CHANGELOG.md":    `\n## (\S+)`,
+		"CHANGELOG.md":          `\n## (\S+)`,
 	} {
 		if found := regexp.MustCompile(pattern).FindStringSubmatch(read(t, "../"+page)); found == nil || found[1] != number {
 			t.Errorf("%s has %q, want %s", page, found, number)
