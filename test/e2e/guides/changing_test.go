@@ -113,6 +113,10 @@ func TestChanging(t *testing.T) {
 	first.sh(`! grep -e priority -e 81 /etc/murakumo.d/web.yml`)
 	first.sh(`! grep 'put back' /var/lib/murakumo/journal.jsonl`)
 
+	// The port of sshd is taken.
+	first.fails(`EDITOR="sed -i 's/:8080/:22/'" mrkmctl edit shop --yes`, "the listener shop no longer listens", "the change is undone")
+	s.host("client").await("curl -fsI http://10.0.0.101:8080/")
+
 	const edit = `EDITOR="sed -i 's/ check: .*/ check: http_get \//'" mrkmctl edit web --yes`
 	second.sh("su alice <<'END'\n" + edit + "\nEND")
 	s.expectCheck("http_get")

@@ -25,22 +25,26 @@ func (a *Agent) install(ctx context.Context, r Request) error {
 			return fmt.Errorf("its daemon has to restart, and the cluster cannot do without it: %w", err)
 		}
 	}
-	passing, connecting := a.passing(ctx), a.connecting(ctx)
+	before := working{checks: a.passing(ctx), listeners: a.listening(ctx)}
+	connecting := a.connecting(ctx)
 	if err := a.bring(ctx, w.wanted, false); err != nil {
 		return err
 	}
 	if err := a.stillConnect(ctx, connecting); err != nil {
 		return err
 	}
-	return a.await(ctx, r.Timeout, w.touched, passing)
+	return a.await(ctx, r.Timeout, w.touched, before)
 }
+
+// working has the names of the checks that passed before a change, and of the listeners that listened.
+type working struct{ checks, listeners []string }
 
 // restore brings back the earlier files. That the host is not ready with them is only worth a note.
 func (a *Agent) restore(ctx context.Context, limit time.Duration) (note string, _ error) {
 	if err := a.bring(ctx, a.work.earlier, true); err != nil {
 		return "", err
 	}
-	if err := a.await(ctx, limit, nil, nil); err != nil {
+	if err := a.await(ctx, limit, nil, working{}); err != nil {
 		return err.Error(), nil
 	}
 	return "", nil
@@ -121,9 +125,9 @@ func (a *Agent) passing(ctx context.Context) (names []string) {
 }
 
 // await waits until the host is ready. It excuses what the host lacked before the change, except for the services in
-// touched. The checks in passing have to pass again, also on a drained host, which is ready without them. If one
-// has become unhealthy after a reload, the wait ends at once: clients may be waiting, too.
-func (a *Agent) await(ctx context.Context, limit time.Duration, touched, passing []string) error {
+// touched. The checks that passed have to pass again, also on a drained host, which is ready without them. If a reload
+// has made one unhealthy, or has cost a listener its port, the wait ends at once: clients may be waiting, too.
+func (a *Agent) await(ctx context.Context, limit time.Duration, touched []string, before working) error {
 	isExcused := func(lack control.Step) bool {
 		return !slices.Contains(touched, lack.Alias) && slices.ContainsFunc(a.work.lacks, func(old control.Step) bool {
 			return old.Alias == lack.Alias && (lack.Alias != "" || old.Text == lack.Text)
@@ -134,7 +138,7 @@ func (a *Agent) await(ctx context.Context, limit time.Duration, touched, passing
 		checks, err := a.Daemon.Checks(ctx)
 		for _, c := range checks {
 			switch {
-			case !slices.Contains(passing, c.Name), c.Last != nil && c.Last.Succeeded():
+			case !slices.Contains(before.checks, c.Name), c.Last != nil && c.Last.Succeeded():
 			case c.Last == nil:
 				err = fmt.Errorf("%s: its check has no result yet", c.Name)
 			default:
@@ -149,7 +153,12 @@ func (a *Agent) await(ctx context.Context, limit time.Duration, touched, passing
 			return err
 		}
 		lacks, err := a.lacks(ctx, control.Ready)
-		return asError(slices.DeleteFunc(lacks, isExcused), err)
+		if err = asError(slices.DeleteFunc(lacks, isExcused), err); err != nil && !a.work.restarts {
+			if broken = a.stoppedListening(ctx, before.listeners); broken != nil {
+				return nil
+			}
+		}
+		return err
 	})
 	if err = cmp.Or(broken, err); err != nil {
 		return fmt.Errorf("not ready: %w", err)

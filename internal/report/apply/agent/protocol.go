@@ -129,7 +129,7 @@ func (a *Agent) answer(ctx context.Context, line string, reply *Reply) (err erro
 	case r.Action == Install && isStored:
 		err = a.install(ctx, r)
 	case r.Action == Await && isStored:
-		err = a.await(ctx, r.Timeout, a.work.touched, nil)
+		err = a.await(ctx, r.Timeout, a.work.touched, working{})
 	case r.Action == Restore && isStored:
 		reply.Note, err = a.restore(ctx, r.Timeout)
 	case r.Action == Finish && isStored:

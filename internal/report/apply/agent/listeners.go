@@ -12,8 +12,8 @@ import (
 	"murakumo/internal/report/control"
 )
 
-// This file tests the backends of changed listeners. Without a check, a listener learns about them only from
-// its clients, and that of a standby has no clients.
+// This file tests changed listeners. Without a check, a listener learns about its backends only from its
+// clients, and that of a standby has no clients.
 
 // backendTime is how long a backend may take to accept a connection.
 const backendTime = 2 * time.Second
@@ -44,6 +44,28 @@ func (a *Agent) stillConnect(ctx context.Context, names []string) error {
 		}
 	}
 	return err
+}
+
+// listening returns the listeners that listen now. Without an answer of the daemon, there are none.
+func (a *Agent) listening(ctx context.Context) (names []string) {
+	listeners, _ := a.Daemon.Proxies(ctx)
+	for _, l := range listeners {
+		if l.Error == "" {
+			names = append(names, l.Name)
+		}
+	}
+	return names
+}
+
+// stoppedListening returns an error if the daemon reports that one of some listeners does not listen.
+func (a *Agent) stoppedListening(ctx context.Context, names []string) error {
+	listeners, _ := a.Daemon.Proxies(ctx)
+	for _, l := range listeners {
+		if slices.Contains(names, l.Name) && l.Error != "" {
+			return fmt.Errorf("the listener %s no longer listens: %s", l.Name, l.Error)
+		}
+	}
+	return nil
 }
 
 func isTestable(l control.Proxy) bool { return l.Network == "tcp" && len(l.Backends) > 0 }
