@@ -133,7 +133,7 @@ func run(ctx context.Context, args []string, e *env) int {
 }
 
 const (
-	description = `The EC2 toolbox of Murakumo. "murakumo-ec2 COMMAND --help" has examples; docs/reference/ec2.md has the permissions that each command needs.
+	description = `The EC2 toolbox of Murakumo. "murakumo-ec2 COMMAND --help" has examples; /usr/share/doc/murakumo/reference/ec2.md has the permissions that each command needs.
 
 Exit status: ` + statuses + `.`
 	statuses = `0 done, 1 failed, 2 usage error, 3 check and events got no response, 4 another host has the resource`

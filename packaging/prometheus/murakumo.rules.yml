@@ -174,7 +174,7 @@ groups:
           summary: "the listener {{ $labels.listener }} on {{ $labels.instance }} has no backend that works"
           description: "Run there: mrkmctl proxies"
       # Each problem that is a warning or critical, unless the alert in its label "alert" is pending or fires.
-      # The cause of an outage is a warning. docs/reference/problems.md in the manual explains the codes.
+      # The cause of an outage is a warning. /usr/share/doc/murakumo/reference/problems.md explains the codes.
       - alert: MurakumoProblem
         expr: |
           max by (cluster, problem, code, severity, host, alias) (

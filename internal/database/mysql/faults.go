@@ -221,7 +221,7 @@ var (
 		Code: "mysql-account-only-on-primary", Title: "a statement on the primary has changed an account that the daemon keeps only there",
 		Reason: "it cannot apply a statement of the primary about the daemon's account {account}, which this replica lacks (error 1396)",
 		Remedy: "Give this replica a locked placeholder for that account, and it goes on without a new copy. " +
-			`Afterwards, clean up as "The daemon's accounts" in docs/databases/mysql.md describes. Run there as an administrator: ` +
+			`Afterwards, clean up as "The daemon's accounts" in /usr/share/doc/murakumo/databases/mysql.md describes. Run there as an administrator: ` +
 			"SET STATEMENT sql_log_bin = 0 FOR CREATE USER IF NOT EXISTS '{account}' IDENTIFIED VIA unix_socket ACCOUNT LOCK",
 	})
 	applyLacksTmpdir = problem.DefineFault[problem.None](problem.FaultRow{

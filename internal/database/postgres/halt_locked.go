@@ -23,7 +23,7 @@ var catalogLocked = problem.DefineFault[problem.None](problem.FaultRow{
 	Code: "postgres-catalog-locked", Title: "a replicated lock on a system catalog blocks each login",
 	Reason: "logins wait for a lock that a transaction of the primary has taken on a system catalog",
 	Remedy: "Wait for the end of that transaction. If the primary was lost during it, no host can take over until you promote one by hand: " +
-		`see "A locked catalog" in docs/databases/postgresql.md.`,
+		`see "A locked catalog" in /usr/share/doc/murakumo/databases/postgresql.md.`,
 })
 
 // awaitUnlocked is [halter.ensureReplica] for such a replica. It goes on receiving, and reports nothing meanwhile.

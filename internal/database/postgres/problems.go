@@ -105,7 +105,7 @@ var (
 	slotLost = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-lost", Severity: problem.Warning,
 		Title:  "the primary of {alias} lacks the replication slot {slot}, and its copy on {host} is lost",
-		Remedy: "Let its subscriber copy its tables again, as under \"Subscribers\" in docs/databases/restore.md. Then " + dropSlot,
+		Remedy: "Let its subscriber copy its tables again, as under \"Subscribers\" in /usr/share/doc/murakumo/databases/restore.md. Then " + dropSlot,
 	})
 	slotUncopied = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-uncopied", Severity: problem.Info, Spread: problem.Shared,

@@ -34,7 +34,7 @@ func explainNoTimeline(policy string) string {
 		return lack
 	}
 	return fmt.Sprintf("%s. If they do, Redis has probably evicted it (maxmemory-policy %s). "+
-		"If all hosts lack it, rebuild none: see Eviction in docs/databases/redis.md", lack, policy)
+		"If all hosts lack it, rebuild none: see \"Eviction\" in /usr/share/doc/murakumo/databases/redis.md", lack, policy)
 }
 
 // evictionProblems returns the problem of a server that can start without the daemon's keys.

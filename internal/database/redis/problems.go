@@ -13,7 +13,7 @@ var dataLost = dbreport.Define[problem.OfAlias](problem.Row{
 	Title: dbreport.DataLost.Title,
 	Remedy: `Start a host that has them. Otherwise the last save of Redis may have them. ` +
 		`To keep it, run on each host redis-cli CONFIG SET save "" before anything restarts the server. ` +
-		"docs/databases/redis.md has the next steps.",
+		"/usr/share/doc/murakumo/databases/redis.md has the next steps.",
 })
 
 var evictsKeys = dbreport.Define[eviction](problem.Row{
@@ -22,7 +22,7 @@ var evictsKeys = dbreport.Define[eviction](problem.Row{
 	Reason: "it has maxmemory-policy {policy} and appendonly yes. After a restart of Redis, the host can stay out. " +
 		"If all servers restart, none may take over, or one with older data",
 	Remedy: "On all hosts, use noeviction, or a volatile-* policy and keys that expire. " +
-		"For a cache that may go back to its last save, appendonly no helps, too. See docs/databases/redis.md.",
+		"For a cache that may go back to its last save, appendonly no helps, too. See /usr/share/doc/murakumo/databases/redis.md.",
 })
 
 type eviction struct{ Alias, Policy string }

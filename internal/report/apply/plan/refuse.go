@@ -68,10 +68,10 @@ const keySteps = "Hosts with different keys cannot talk, so a key changes in thr
 
 // byHand has the steps for the keys that no host can change alone.
 var byHand = map[string]string{
-	"auth-key": keySteps + " (docs/operate/cluster.md, Changing the key)",
+	"auth-key": keySteps + " (\"Changing the key\" in /usr/share/doc/murakumo/operate/cluster.md)",
 	"arbiter.voters": "Change the voters in the files of all hosts, restart their daemons, and run mrkmctl replace-voter OLD,NEW. " +
-		"Replace one at a time (docs/services/exclusive.md, Voters)",
-	"host":        "It is the identity of one host. Leave it out of the file, or follow docs/operate/cluster.md, A new address for one host",
+		"Replace one at a time (\"Voters\" in /usr/share/doc/murakumo/services/exclusive.md)",
+	"host":        "It is the identity of one host. Leave it out of the file, or follow \"A new address for one host\" in /usr/share/doc/murakumo/operate/cluster.md",
 	"gossip-port": "Hosts with different ports lose each other. Stop all daemons, change the files, and start them",
 	"working-dir": "The daemon would start without its state. Stop it, move lib/murakumo, change the file, and start it",
 	"socket":      "This command needs the socket. Change the file of each host, and restart its daemon",
@@ -83,7 +83,7 @@ func (p *planner) refuseKey(key string, t Trial) {
 	}
 	for _, s := range t.Before {
 		if s.Database != "" && key == "alias."+s.Name+"."+s.Database+".key" && has(t.After, s.Name) {
-			p.refuse("the key of the database %s cannot change this way. %s (docs/databases/database-key.md, Another key)", s.Name, keySteps)
+			p.refuse("the key of the database %s cannot change this way. %s (\"Another key\" in /usr/share/doc/murakumo/databases/database-key.md)", s.Name, keySteps)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (p *planner) refuseRemoval(gone Service, t Trial) {
 		p.refuse("%s is a database, and cannot be removed or renamed this way. Remove its file on the replicas, then on the primary, "+
 			"and restart each daemon (Leaving Murakumo, on the page of its server)", gone.Name)
 	case gone.Exclusive && successor >= 0:
-		p.refuse("%s is exclusive, and %s takes its place. A lease belongs to a name, so two hosts could be active. %s (docs/services/fence.md)",
+		p.refuse("%s is exclusive, and %s takes its place. A lease belongs to a name, so two hosts could be active. %s (/usr/share/doc/murakumo/services/fence.md)",
 			gone.Name, t.After[successor].Name, renameSteps)
 	case gone.Exclusive && p.plan.LeftOut != nil:
 		p.refuse("%s is exclusive, and a host that is left out would keep it. Bring that host back, or remove it from the cluster", gone.Name)
@@ -121,7 +121,7 @@ func (p *planner) refuseDatabase(before, after Service, t Trial) {
 	case before.Database != after.Database:
 		p.refuse("%s would lose its block %s, and with it the care for its data. See Leaving Murakumo, on the page of its server", after.Name, before.Database)
 	case before.Data != after.Data:
-		p.refuse("%s would use other data for %s: %s in place of %s. Leave that key out, and each host keeps its own. For an upgrade, see docs/databases/major-upgrade.md",
+		p.refuse("%s would use other data for %s: %s in place of %s. Leave that key out, and each host keeps its own. For an upgrade, see /usr/share/doc/murakumo/databases/major-upgrade.md",
 			t.Name, after.Name, after.Data, before.Data)
 	}
 }
@@ -135,7 +135,7 @@ func (p *planner) refuseHandover(before, after Service) {
 			}
 			if i := slices.IndexFunc(after.Units, isTaken); i >= 0 && other.Name != after.Name {
 				p.refuse("the unit %s would pass from %s to %s, and could run on two hosts meanwhile. "+
-					"First apply a file without it, then one that has it in %[3]s (docs/services/fence.md)", after.Units[i], other.Name, after.Name)
+					"First apply a file without it, then one that has it in %[3]s (/usr/share/doc/murakumo/services/fence.md)", after.Units[i], other.Name, after.Name)
 			}
 		}
 	}
@@ -161,5 +161,5 @@ func shorterBreak(s Service) string {
 	if s.Exclusive || s.Units != nil {
 		return ""
 	}
-	return ". To rename a service with a shorter break, edit and reload each standby, and the active host last (docs/operate/daemon.md, Reloading)"
+	return ". To rename a service with a shorter break, edit and reload each standby, and the active host last (\"Reloading\" in /usr/share/doc/murakumo/operate/daemon.md)"
 }
