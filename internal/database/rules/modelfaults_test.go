@@ -200,7 +200,8 @@ func (m *model) loseDisk(i int) {
 }
 
 // passesForPromotion reports whether no position tells a restored backup from a promotion that was
-// made, or that a takeover can make. docs/limits.md has that limit.
+// made, or that a takeover can make. A server that is promoted by hand can begin the same timeline
+// at the same place, and hosts compare only positions. No rule can find that, so the model avoids it.
 func (m *model) passesForPromotion(backup *modelserver.Log) bool {
 	return backup.Len > m.truth.Len || slices.Contains(m.made, promotionOf(backup.History(backup.Len)))
 }
