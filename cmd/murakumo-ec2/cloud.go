@@ -61,7 +61,7 @@ func (r request) trace(e *env) func(string) {
 	return e.message
 }
 
-// serve calls the driver and prints its answer, as docs/services/clouds.md specifies.
+// serve calls the driver and prints its answer, as docs/reference/cloud-program.md specifies.
 func (r request) serve(ctx context.Context, e *env, d driver.Driver) error {
 	addr := r.Address.Unmap()
 	if !addr.IsGlobalUnicast() || addr.Zone() != "" {

@@ -129,9 +129,9 @@ func TestHelpNamesPermissions(t *testing.T) {
 	}
 }
 
-// docs/services/clouds.md has every flag and variable of murakumo-cloud.
+// docs/reference/cloud-program.md has every flag and variable of murakumo-cloud.
 func TestCloudDocs(t *testing.T) {
-	doc, err := os.ReadFile("../../docs/services/clouds.md")
+	doc, err := os.ReadFile("../../docs/reference/cloud-program.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -224,7 +224,7 @@ func anotherHostIsFaster(s *site) {
 	s.wantHolder(2)
 }
 
-// requests compares the table of docs/services/clouds.md.
+// requests compares the table of docs/reference/cloud-program.md.
 func requests(s *site) {
 	count := func(machine int, verb, answer string) int {
 		before := len(s.fake.Requests())
@@ -238,8 +238,8 @@ func requests(s *site) {
 		cloudtest.AWSPrivate: "AWS, secondary " + family + " address", cloudtest.AWSElastic: "AWS, Elastic IP", cloudtest.AWSRoute: "AWS, routes in two tables",
 		cloudtest.HetznerFloating: "Hetzner, floating IP", cloudtest.HetznerAlias: "Hetzner, alias address", cloudtest.DigitalOcean: "DigitalOcean",
 	}[s.fake.Kind], here, away, ready, here*wheresPerHour, ready*readiesPerHour)
-	if doc, err := os.ReadFile("../../docs/services/clouds.md"); err != nil || !strings.Contains(string(doc), row) {
-		s.Errorf("docs/services/clouds.md lacks the row %s%v", row, err)
+	if doc, err := os.ReadFile("../../docs/reference/cloud-program.md"); err != nil || !strings.Contains(string(doc), row) {
+		s.Errorf("docs/reference/cloud-program.md lacks the row %s%v", row, err)
 	}
 }
 
@@ -298,7 +298,7 @@ func noWayToAPI(s *site) {
 	s.want(1, "where", "unknown", "NAT gateway")
 }
 
-// inputFirst is a limit in docs/services/cloud.md. If a cloud checks the input before the permission, only a dry
+// inputFirst is a limit in docs/reference/cloud-program.md. If a cloud checks the input before the permission, only a dry
 // run shows that the permission is missing. The move then fails, and the address stays where it is.
 func inputFirst(s *site) {
 	s.fake.Set(cloudtest.Faults{ReadOnly: true, InputFirst: true})

@@ -222,7 +222,7 @@ func tell(t *testing.T, c cloudtest.Config, story func(*site)) {
 	}
 }
 
-// TestRealCloud tells the stories that need no fault on two real machines (docs/services/clouds.md). Without
+// TestRealCloud tells the stories that need no fault on two real machines (docs/reference/cloud-program.md). Without
 // -real-machines it tests that way itself: its ssh then leads to a fake.
 func TestRealCloud(t *testing.T) {
 	machines, program, address := *realMachines, *realProgram, *realAddress

@@ -20,7 +20,7 @@ import (
 type Cloud struct {
 	// Name is aws or hetzner; "": the program is the user's.
 	Name string
-	// Command runs with a verb and an address appended, see docs/services/clouds.md.
+	// Command runs with a verb and an address appended, see docs/reference/cloud-program.md.
 	Command Command
 }
 

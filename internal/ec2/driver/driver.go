@@ -1,5 +1,5 @@
 // Package driver is what murakumo-cloud needs from a cloud. The daemon does not use it: it runs
-// that program. docs/services/clouds.md has the protocol between them.
+// that program. docs/reference/cloud-program.md has the protocol between them.
 package driver
 
 import (

@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/config"
 )
 
-// CloudProgram is the program of the fake cloud. Besides the verbs of docs/services/clouds.md, it has two for
+// CloudProgram is the program of the fake cloud. Besides the verbs of docs/reference/cloud-program.md, it has two for
 // verify: "check" names the place, and "plain" only fails. Any other verify fails with the host's service.
 const CloudProgram = "cloud"
 
