@@ -1,11 +1,13 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
+	"murakumo/internal/testkit/golden"
 	"murakumo/internal/testkit/manual"
 )
 
@@ -14,6 +16,29 @@ func TestDocumentedCommands(t *testing.T) {
 	manual.CheckCommands(t, "../..", "murakumo", func(args []string) error {
 		_, err := parse(args)
 		return err
+	})
+}
+
+// TestInitFlagsPage: the manual has all flags of init, between two comments.
+func TestInitFlagsPage(t *testing.T) {
+	const begin, end = "writes this table from the source. -->\n", "\n<!--"
+	var table strings.Builder
+	table.WriteString("\n| flag | meaning |\n| --- | --- |\n")
+	for _, c := range describe(newParser(new(flags)).Model).Commands {
+		if c.Name != "init" {
+			continue
+		}
+		for _, f := range c.Flags {
+			fmt.Fprintf(&table, "| `%s` | %s |\n", strings.TrimSpace("--"+f.Name+" "+f.Value), f.Help)
+		}
+	}
+	golden.Files(t, "../../docs/reference/commands.md", func(t *testing.T, text string) string {
+		before, rest, _ := strings.Cut(text, begin)
+		_, after, found := strings.Cut(rest, end)
+		if !found {
+			t.Fatal("the page lacks a comment before or after the table")
+		}
+		return before + begin + table.String() + end + after
 	})
 }
 

@@ -32,7 +32,7 @@ const (
 )
 
 // webhookBody is the JSON of a post. Receivers rely on it: keys may be added, none
-// may be removed or change its meaning. docs/operate/monitoring.md describes them.
+// may be removed or change its meaning. docs/reference/webhook.md describes them.
 type webhookBody struct {
 	ID         string `json:"id"`
 	Time       string `json:"time"`

@@ -88,7 +88,7 @@ func post(t *testing.T, cfg config.Webhook) error {
 	return all[0].send(ctx, testNotice(t))
 }
 
-// TestWebhookBody: a post has exactly the keys that docs/operate/monitoring.md lists.
+// TestWebhookBody: a post has exactly the keys that docs/reference/webhook.md lists.
 func TestWebhookBody(t *testing.T) {
 	t.Parallel()
 	rc := newReceiver(t, false, nil)

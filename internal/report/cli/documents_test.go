@@ -1,10 +1,11 @@
 package cli
 
 import (
-	"os"
-	"regexp"
+	"fmt"
+	"strings"
 	"testing"
 
+	"murakumo/internal/testkit/golden"
 	"murakumo/internal/testkit/manual"
 )
 
@@ -16,16 +17,40 @@ func TestDocumentedCommands(t *testing.T) {
 	})
 }
 
-func TestEveryCommandIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/commands.md")
-	if err != nil {
-		t.Fatal(err)
+// TestCommandsPage: the manual has all commands and options. The text before the comment is not from this package.
+func TestCommandsPage(t *testing.T) {
+	const comment = "from table.go. -->\n"
+	var page strings.Builder
+	row := func(cells ...string) {
+		for _, cell := range cells {
+			page.WriteString("| " + strings.ReplaceAll(cell, "|", `\|`) + " ")
+		}
+		page.WriteString("|\n")
+	}
+	// named returns a command or an option as it is typed, with its short flag.
+	named := func(word, arguments string, letter byte) string {
+		text := "`" + strings.TrimSpace(word+" "+arguments) + "`"
+		if letter != 0 {
+			text += fmt.Sprintf(", `-%c`", letter)
+		}
+		return text
 	}
 	for _, g := range table {
+		fmt.Fprintf(&page, "\n## %s%s\n\n| command | options | effect |\n| --- | --- | --- |\n", strings.ToUpper(g.title[:1]), g.title[1:])
 		for _, c := range g.commands {
-			if !regexp.MustCompile("`(mrkmctl )?" + c.word + "[ `]").Match(page) {
-				t.Errorf("docs/reference/commands.md lacks `%s`: add it to a table", c.word)
+			var takes []string
+			for option := range strings.FieldsSeq(c.takes) {
+				takes = append(takes, "`--"+option+"`")
 			}
+			row(named(c.word, c.args, c.letter), strings.Join(takes, " "), strings.TrimSpace(c.summary+". "+c.detail))
 		}
 	}
+	page.WriteString("\n## Options\n\n| option | effect |\n| --- | --- |\n")
+	for _, o := range options {
+		row(named("--"+o.Name, o.Value, o.Letter), o.Help)
+	}
+	golden.Files(t, "../../../docs/reference/commands.md", func(_ *testing.T, text string) string {
+		before, _, _ := strings.Cut(text, comment)
+		return before + comment + page.String()
+	})
 }
