@@ -32,7 +32,7 @@ var (
 	overridden = dbreport.Define[wrongValue](problem.Row{
 		Code: "mysql-overridden", Severity: problem.Info, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} ignores {setting}", Reason: "zz-murakumo.cnf overrides it",
-		Remedy: "Remove it from your file: /usr/share/doc/murakumo/databases/mysql.md has the reason. If it is event_scheduler, turn that on with SET GLOBAL on the primary.",
+		Remedy: "Remove it from your file: /usr/share/doc/murakumo/reference/servers.md has the reason. If it is event_scheduler, turn that on with SET GLOBAL on the primary.",
 	})
 	tablesLocked = dbreport.Define[lockHolder](problem.Row{
 		Code: "mysql-locked", Severity: problem.Critical, Clients: problem.AllClients, Explains: dbreport.LockCodes,

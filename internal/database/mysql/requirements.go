@@ -7,7 +7,7 @@ import (
 )
 
 // This file has the settings on which the durability guarantee rests. The option file, --adopt,
-// each poll, the examination and the table in docs/databases/mysql.md are derived from them.
+// each poll, the examination and the table in docs/reference/servers.md are derived from them.
 
 // requirement is a setting with the value that the guarantee needs.
 type requirement struct {

@@ -24,8 +24,8 @@ func TestRequirementsInManual(t *testing.T) {
 		value := cmp.Or(code(r.value), "empty") + choose(r.or == "", "", " or "+code(template(r.or)))
 		table += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", code(r.mariaDB), choose(r.mySQL == r.mariaDB, "the same", code(r.mySQL)), value, ways[r.enforced], r.reason)
 	}
-	if manual, err := os.ReadFile("../../../docs/databases/mysql.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
-		t.Errorf("docs/databases/mysql.md lacks this table: %v\n%s", err, table)
+	if manual, err := os.ReadFile("../../../docs/reference/servers.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/reference/servers.md lacks this table: %v\n%s", err, table)
 	}
 }
 

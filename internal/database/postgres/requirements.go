@@ -12,7 +12,7 @@ import (
 )
 
 // This file has the settings on which the promise about data rests. --adopt, each poll, the
-// examination and the table in docs/databases/postgresql.md follow from them.
+// examination and the table in docs/reference/servers.md follow from them.
 
 // requirement is a setting with the value that the promise needs.
 type requirement struct {

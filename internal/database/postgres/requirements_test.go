@@ -19,8 +19,8 @@ func TestRequirementsInManual(t *testing.T) {
 	for _, r := range requirements {
 		table += fmt.Sprintf("| `%s` | `%s` | %s | %s |\n", r.name, r.value, r.reason, guards[r.guard])
 	}
-	if manual, err := os.ReadFile("../../../docs/databases/postgresql.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
-		t.Errorf("docs/databases/postgresql.md lacks this table: %v\n%s", err, table)
+	if manual, err := os.ReadFile("../../../docs/reference/servers.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/reference/servers.md lacks this table: %v\n%s", err, table)
 	}
 }
 

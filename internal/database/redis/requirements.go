@@ -11,7 +11,7 @@ import (
 )
 
 // This file lists the settings that the guarantees about data depend on. Each poll reads them back.
-// The list determines what --adopt refuses, what the daemon sets, and the table in docs/databases/redis.md.
+// The list determines what --adopt refuses, what the daemon sets, and the table in docs/reference/servers.md.
 // Valkey knows these names, too.
 
 // requirement is a setting with the value that the guarantees need.

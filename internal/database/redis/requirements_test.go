@@ -13,8 +13,8 @@ func TestManualHasTheRequirements(t *testing.T) {
 	for _, r := range requirements {
 		table += fmt.Sprintf("| `%s` | `%s` | %s | %s |\n", r.name, r.value, map[bool]string{true: "the daemon", false: "it is the default"}[r.managed], r.reason)
 	}
-	if manual, err := os.ReadFile("../../../docs/databases/redis.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
-		t.Errorf("docs/databases/redis.md lacks this table: %v\n%s", err, table)
+	if manual, err := os.ReadFile("../../../docs/reference/servers.md"); err != nil || !strings.Contains(string(manual), table+"\n") {
+		t.Errorf("docs/reference/servers.md lacks this table: %v\n%s", err, table)
 	}
 }
 
