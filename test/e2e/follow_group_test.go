@@ -34,7 +34,7 @@ group_replication_recovery_get_public_key = ON
 // foundGroup starts a group with one member.
 const foundGroup = `SET GLOBAL group_replication_bootstrap_group = ON; START GROUP_REPLICATION; SET GLOBAL group_replication_bootstrap_group = OFF`
 
-// groupAccounts grants monitor only the rights that docs/services/checks.md names.
+// groupAccounts grants monitor only the rights that docs/reference/checks.md names.
 const groupAccounts = `CREATE USER recovery IDENTIFIED BY 'secret'; GRANT REPLICATION SLAVE ON *.* TO recovery;
 	CREATE USER monitor IDENTIFIED BY 'PASSWORD'; GRANT REPLICATION CLIENT ON *.* TO monitor; GRANT SELECT ON performance_schema.* TO monitor`
 

@@ -28,6 +28,8 @@ type Param struct {
 type Signature struct {
 	Name   string
 	Params []Param
+	// Text says when the check passes. It is Markdown, for docs/reference/checks.md.
+	Text string
 }
 
 // String returns the signature in the form of the manual, for example
@@ -70,29 +72,29 @@ var signatures = []Signature{
 		{Name: "server", Type: Host, Default: localhost},
 		{Name: "port", Type: Port, Default: 53},
 		{Name: "type", Type: RecordType, Named: true},
-	}},
+	}, "The name has an address. With a `type` such as `'SOA'`, any response without an error is enough."},
 	{"file_check", []Param{
 		{Name: "path", Type: File, Required: true},
-	}},
+	}, "The file or directory exists."},
 	{"grpc_check", []Param{
 		{Name: "service", Type: Text},
 		{Name: "port", Type: Port, Default: 50051},
 		{Name: "host", Type: Host, Default: localhost},
-	}},
+	}, "The service, or the whole server, is SERVING by the gRPC health protocol, without TLS."},
 	{"http_get", []Param{
 		{Name: "path", Type: Path, Required: true},
 		{Name: "statuses", Type: Statuses, Default: []any{200}},
 		{Name: "port", Type: Port, Default: 80},
 		{Name: "host", Type: Host, Default: localhost},
 		nameParam, methodParam, headersParam,
-	}},
+	}, "The response has one of the statuses. Redirects are not followed."},
 	{"http_match", []Param{
 		{Name: "path", Type: Path, Required: true},
 		{Name: "regex", Type: Regexp, Required: true},
 		{Name: "port", Type: Port, Default: 80},
 		{Name: "host", Type: Host, Default: localhost},
 		nameParam, methodParam, headersParam,
-	}},
+	}, "The status is 200, and the first 64 KiB of the body match."},
 	{"https_get", []Param{
 		{Name: "path", Type: Path, Required: true},
 		{Name: "statuses", Type: Statuses, Default: []any{200}},
@@ -102,12 +104,13 @@ var signatures = []Signature{
 		nameParam, methodParam, headersParam,
 		{Name: "cert", Type: File, Named: true},
 		{Name: "key", Type: File, Named: true},
-	}},
+	}, "As `http_get`, over TLS. Unless `insecure` is set, the system's authorities have to verify the certificate. " +
+		"It can show [a client certificate](#client-certificates)."},
 	{"memcached_check", []Param{
 		{Name: "port", Type: Port, Default: 11211},
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "tls", Type: Bool, Default: false},
-	}},
+	}, "The server returns its version, or asks for a login."},
 	{"mysql_check", []Param{
 		{Name: "user", Type: Text, Required: true},
 		{Name: "password", Type: Text, Secret: true},
@@ -115,7 +118,8 @@ var signatures = []Signature{
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "db", Type: Text},
 		{Name: "plain", Type: Bool, Default: false, Named: true},
-	}},
+	}, "Login and ping succeed, with [TLS](#tls) if the server offers it. A ping can pass with an expired password, " +
+		"so a `client-check` runs `SELECT 1` instead. That counts towards `MAX_QUERIES_PER_HOUR` of the account."},
 	{"mysql_role", []Param{
 		{Name: "user", Type: Text, Required: true},
 		{Name: "password", Type: Text, Secret: true},
@@ -123,10 +127,10 @@ var signatures = []Signature{
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "role", Type: Role},
 		{Name: "max_lag", Type: Seconds},
-	}},
+	}, "The server has this [role](#roles)."},
 	{"ping_check", []Param{
 		{Name: "host", Type: Host, Required: true},
-	}},
+	}, "An ICMP echo returns. It needs `CAP_NET_RAW`, or `net.ipv4.ping_group_range`."},
 	{"postgres_check", []Param{
 		{Name: "user", Type: Text, Required: true},
 		{Name: "password", Type: Text, Secret: true},
@@ -134,7 +138,8 @@ var signatures = []Signature{
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "db", Type: Text},
 		{Name: "plain", Type: Bool, Default: false, Named: true},
-	}},
+	}, "Login and a query succeed, by default in `postgres`, with [TLS](#tls) if the server offers it. " +
+		"No password goes to another host in clear text, even inside TLS. So a login by LDAP or PAM needs a program."},
 	{"postgres_role", []Param{
 		{Name: "user", Type: Text, Required: true},
 		{Name: "password", Type: Text, Secret: true},
@@ -142,13 +147,16 @@ var signatures = []Signature{
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "role", Type: Role},
 		{Name: "max_lag", Type: Seconds},
-	}},
+	}, "The server has this [role](#roles)."},
 	{"process_check", []Param{
 		{Name: "process", Type: Process, Required: true},
 		{Name: "match", Type: Match, Default: "partial", Named: true},
 		{Name: "min", Type: Count, Default: 1, Named: true},
 		{Name: "max", Type: Count, Named: true},
-	}},
+	}, "At least `min` and at most `max` processes match, without zombies. " +
+		"`'nginx'` is the whole name of a process, of which the kernel keeps 15 characters. " +
+		"`['/usr/sbin/nginx', '-g']` are the first words of its command line. " +
+		"With `match='exact'` it has no further words, and with `'initial'` the last argument may be longer."},
 	{"redis_check", []Param{
 		{Name: "port", Type: Port, Default: 6379},
 		{Name: "host", Type: Host, Default: localhost},
@@ -157,7 +165,8 @@ var signatures = []Signature{
 		{Name: "tls", Type: Bool, Default: false},
 		{Name: "user", Type: Text, Named: true},
 		nameParam, insecureParam,
-	}},
+	}, "Login and ping succeed, and the data are loaded. It can check the [role](#roles), too. " +
+		"`user` names an ACL user, which needs the permission `+ping`, and `+info` for a role."},
 	{"sentinel_check", []Param{
 		{Name: "master", Type: Text, Required: true},
 		{Name: "port", Type: Port, Default: 26379},
@@ -165,7 +174,7 @@ var signatures = []Signature{
 		{Name: "password", Type: Text, Secret: true},
 		{Name: "tls", Type: Bool, Default: false},
 		nameParam, insecureParam,
-	}},
+	}, "This Sentinel of Redis names an address of this host as the master. It is for [`follow`](../services/follow.md#redis-sentinel)."},
 	{"smtp_check", []Param{
 		{Name: "host", Type: Host, Required: true},
 		{Name: "port", Type: Port, Default: 25},
@@ -174,32 +183,34 @@ var signatures = []Signature{
 		{Name: "password", Type: Text, Secret: true},
 		{Name: "tls", Type: Bool, Default: false},
 		nameParam, insecureParam,
-	}},
+	}, "EHLO succeeds, and with `user` the login. Without `tls`, a wrong certificate after STARTTLS is a failure. " +
+		"A password goes to another host only with [a valid certificate](#tls), or by a method that protects it."},
 	{"tcp_check", []Param{
 		{Name: "port", Type: Port, Required: true},
 		{Name: "host", Type: Host, Default: localhost},
-	}},
+	}, "The port accepts connections. The kernel does that also for a process that hangs, so prefer a check of the protocol."},
 	{"tcp_match", []Param{
 		{Name: "port", Type: Port, Required: true},
 		{Name: "send", Type: Payload, Required: true, Secret: true},
 		{Name: "regex", Type: Regexp, Required: true},
 		{Name: "host", Type: Host, Default: localhost},
-	}},
+	}, "After `send`, which can be `nil`, the first 16 KiB of the response match. `$` can match wherever the server pauses."},
 	{"tls_check", []Param{
 		{Name: "port", Type: Port, Default: 443},
 		{Name: "host", Type: Host, Default: localhost},
 		{Name: "days_left", Type: Days, Default: 0},
 		nameParam,
-	}},
+	}, "The certificate is for that name, and valid for `days_left` more days, from any authority. " +
+		"For a mere warning, put this check into an alias that no client needs."},
 	{"udp_match", []Param{
 		{Name: "port", Type: Port, Required: true},
 		{Name: "send", Type: Text, Required: true, Secret: true},
 		{Name: "regex", Type: Regexp, Required: true},
 		{Name: "host", Type: Host, Default: localhost},
-	}},
+	}, "The first response to one packet matches."},
 	{"unit_check", []Param{
 		{Name: "unit", Type: Unit, Required: true},
-	}},
+	}, "The unit of systemd is active or reloading."},
 }
 
 // Signatures returns the signatures of all checks, ordered by name. Do not change them.
