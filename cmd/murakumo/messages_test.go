@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Old scripts search the log for these messages of Murakumo 0.6.1. docs/start/migration.md has the same
+// Old scripts search the log for these messages of Murakumo 0.6.1. docs/reference/original.md has the same
 // list. All other messages are constant, with their data in attributes.
 func TestOldMessages(t *testing.T) {
 	read := func(pattern string) string {
@@ -27,10 +27,10 @@ func TestOldMessages(t *testing.T) {
 		}
 		return all.String()
 	}
-	docs, source := read("../../docs/start/migration.md"), read("../../internal/*/*/*.go")
+	docs, source := read("../../docs/reference/original.md"), read("../../internal/*/*/*.go")
 	for _, message := range []string{"initial activity", "activity condition changed", "health condition changed", "sent notice"} {
-		if !strings.Contains(docs, "  - `"+message+": ") {
-			t.Errorf("docs/start/migration.md does not list %q", message)
+		if !strings.Contains(docs, "- `"+message+": ") {
+			t.Errorf("docs/reference/original.md does not list %q", message)
 		}
 		if !strings.Contains(source, `"`+message) {
 			t.Errorf("the daemon does not log %q", message)

@@ -11,7 +11,7 @@ import (
 )
 
 // This file has the warnings about files of Murakumo 0.6.1: settings that work but should change.
-// docs/start/migration.md has the reasons.
+// docs/reference/original.md has the reasons.
 
 // shellSigns are words that have a meaning only for a shell.
 var shellSigns = []string{"|", "||", "&", "&&", ";", ">", ">>", "<", "2>", "2>>", "&>", "2>&1"}
