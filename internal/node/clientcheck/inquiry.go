@@ -93,6 +93,7 @@ func (o *Observer) watchedService(c clientCheck) (s traffic.Service) {
 }
 
 // testHere begins an own test each second, until ctx is done.
+// Its packets pass any firewall of this host, so only a failure is evidence.
 func (o *Observer) testHere(ctx context.Context, running *sync.WaitGroup, q *inquiry, alias string) {
 	for ctx.Err() == nil {
 		o.mu.Lock()
