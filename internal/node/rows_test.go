@@ -27,7 +27,7 @@ var kinds = map[problem.Kind]string{
 	problem.KindDiskFull:      "A disk has no space left.",
 	problem.KindDiskSlow:      "Writes to a disk take over 0.5 s, and a database or leases wait for them.",
 	problem.KindFlapping:      "A service left a host three times in 15 minutes, and that may go on.",
-	problem.KindHeld:          "An [order](commands.md#taking-a-host-out) of an operator. An order with an end is a problem only if it harms a service.",
+	problem.KindHeld:          "An [order](commands.md#planned-work) of an operator. An order with an end is a problem only if it harms a service.",
 	problem.KindIgnored:       "A host publishes a name that belongs to other hosts.",
 	problem.KindListener:      "A listener of the [load balancer](../services/load-balancer.md).",
 	problem.KindNoDNS:         "The DNS server of a host.",
