@@ -3,6 +3,8 @@ package config
 import (
 	"bytes"
 	"encoding/json"
+	"path"
+	"regexp"
 	"strings"
 
 	"murakumo/internal/config/schema"
@@ -40,7 +42,7 @@ func object[T any](keys []key[T]) schema.Schema {
 		if !k.form.needsValue {
 			s = schema.OrNull(s)
 		}
-		s = s.With("description", strings.ReplaceAll(k.doc, "`", ""))
+		s = s.With("description", description(k.doc))
 		if k.def != "" && k.def != required {
 			var def any = k.def
 			if json.Valid([]byte(k.def)) { // a number or a truth value
@@ -55,6 +57,22 @@ func object[T any](keys []key[T]) schema.Schema {
 		s["allOf"] = schema.HasEach(needed...)
 	}
 	return s
+}
+
+// pageLink matches a link in the text of a key. Its page is relative to docs/reference.
+var pageLink = regexp.MustCompile(`\[([^\]]*)\]\(([^)#]*)[^)]*\)`)
+
+// description returns the text of a key for an editor, which shows no Markdown.
+func description(doc string) string {
+	plain := pageLink.ReplaceAllStringFunc(doc, func(link string) string {
+		parts := pageLink.FindStringSubmatch(link)
+		text, page := parts[1], parts[2]
+		if page == "" {
+			return text
+		}
+		return text + " <" + path.Join("/usr/share/doc/murakumo/reference", page) + ">"
+	})
+	return strings.ReplaceAll(plain, "`", "")
 }
 
 // listSchema describes `a, b, c` or a sequence.
