@@ -135,6 +135,7 @@ func (c *Config) Definition(a Alias) definition.Definition {
 	d.MayDiffer = e.exemptions()
 	c.addOlderForms(d, e)
 	addKeys(d, aliasKeys, e, false, plainName)
+	d.addSiteVIPs(c.Site, e.duty)
 	if db := e.duty.Database; db != nil {
 		d.setText(SettingDatabase, db.Family())
 		addKeys(d, replicaKeys(""), db, false, plainName) // the default of synchronous depends on the kind
@@ -214,6 +215,8 @@ func DescribeSetting(alias string, name definition.Name) (title, def string) {
 	switch inner, ofListener := strings.CutPrefix(key, "proxy."); {
 	case alias == "":
 		return key, def
+	case strings.HasPrefix(part, sitePart):
+		return key + " of " + alias + " in the site " + strings.TrimPrefix(part, sitePart), def
 	case ofListener:
 		return inner + " of the listener of " + alias + " at " + part, def
 	}

@@ -25,6 +25,7 @@ func WhileRunning(now, next *Config) *Config {
 			c.Duties[i].Exclusive, c.Duties[i].Database = was.Exclusive, was.Database.reloaded(d.Database) // leases begin and end with the daemon
 			c.Duties[i].Fence = was.Fence
 		}
+		c.Duties[i].keepSite(now.Site, now.Duty(d.Name))
 	}
 	return &c
 }

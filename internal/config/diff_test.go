@@ -86,8 +86,8 @@ func other(t *testing.T, v reflect.Value, tried map[string]bool) []reflect.Value
 			}
 			variants := other(t, v.Field(i), tried)
 			name := v.Type().Name() + "." + v.Type().Field(i).Name
-			if name == "HealthRule.Confirm" || name == "VIP.InCloud" || name == "Duty.VerifySees" {
-				continue // they follow from the section of the check, from the key cloud, and from the program of verify
+			if name == "HealthRule.Confirm" || name == "VIP.InCloud" || name == "VIP.IsFar" || name == "Duty.SiteVIPs" || name == "Duty.VerifySees" {
+				continue // they follow from the section of the check, the key cloud, or the program of verify; sites have their own tests
 			}
 			tried[name] = tried[name] || len(variants) > 0
 			for _, o := range variants {

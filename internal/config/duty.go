@@ -20,7 +20,9 @@ import (
 // of the older activity-check are ActivityCheck.
 type Duty struct {
 	Name string
-	VIPs []VIP
+	// VIPs are those of this host's site. SiteVIPs has those of each site; nil: the file has no such mapping.
+	VIPs     []VIP
+	SiteVIPs map[string][]VIP
 	// IgnoreNeighbours reports that this node takes the VIPs although another machine answers for them.
 	IgnoreNeighbours bool
 	// Cloud moves the VIPs where ARP does not.
@@ -105,8 +107,8 @@ func ofDuty[V any](field func(*Duty) *V, f form[V]) form[aliasEntry] {
 // dutyKeys are the keys of an alias with one active node and of its check. They follow
 // those of the record.
 var dutyKeys = slices.Concat([]key[aliasEntry]{
-	{"vip", of(func(a *aliasEntry) *[]VIP { return &a.duty.VIPs }, vipList), "", AtReload, Equal,
-		"Virtual IPs that the active node holds, and that DNS answers: `10.0.0.100/24`. The subnet selects the interface, or name it: `10.0.0.100/24 eth1`, or with a label for IPv4 `eth1:web`. With `exact` after that, the kernel gets the same length ([more](../services/failover.md#the-address-in-the-kernel))."},
+	{"vip", of(func(a *aliasEntry) *Duty { return &a.duty }, vipsForm), "", AtReload, Equal,
+		"Virtual IPs that the active node holds, and that DNS answers: `10.0.0.100/24`. The subnet selects the interface, or name it: `10.0.0.100/24 eth1`, or with a label for IPv4 `eth1:web`. With `exact` after that, the kernel gets the same length ([more](../services/failover.md#the-address-in-the-kernel)). Each [site](../services/sites.md) can have its own: `{fra: 10.0.0.100/24, ams: 10.1.0.100/24}`."},
 	{"cloud", of(func(a *aliasEntry) *Cloud { return &a.duty.Cloud }, cloudForm).with(need{"vip", "needs vip, the address that the cloud moves"}), "", AtReload, Equal,
 		"The cloud that has to deliver the VIP to the active node, or the full path of a program that knows another one ([more](../services/cloud.md))."},
 	{"ignore-neighbours", of(func(a *aliasEntry) *bool { return &a.duty.IgnoreNeighbours }, boolean).unless(func(a *aliasEntry) bool { return !a.duty.IgnoreNeighbours }).with(need{"vip", "needs vip, for which the neighbours are asked"}), "false", AtReload, Own,
@@ -339,6 +341,9 @@ func (l *loader) checkDuties(c *Config) {
 			continue
 		}
 		const key = "alias.vip"
+		if own := v.Get(c.Site); own != nil {
+			v = own
+		}
 		vipAt[a.Name] = v.Place
 		for _, vip := range c.entry(a).duty.VIPs {
 			addr := vip.Prefix.Addr()
@@ -403,11 +408,18 @@ func (l *loader) checkNetwork(at tree.Place, key string, vip VIP, networks map[s
 	}
 }
 
-// AliasOfVIP returns the alias that has an address as a virtual IP, "" if there is none.
+// AliasOfVIP returns the alias that has an address as a virtual IP, "" if there is none. It can be that
+// of another site: a listener there waits as on a standby.
 func (c *Config) AliasOfVIP(addr netip.Addr) string {
+	isIt := func(v VIP) bool { return v.Prefix.Addr() == addr }
 	for _, d := range c.Duties {
-		if slices.ContainsFunc(d.VIPs, func(v VIP) bool { return v.Prefix.Addr() == addr }) {
+		if slices.ContainsFunc(d.VIPs, isIt) {
 			return d.Name
+		}
+		for _, vips := range d.SiteVIPs {
+			if slices.ContainsFunc(vips, isIt) {
+				return d.Name
+			}
 		}
 	}
 	return ""

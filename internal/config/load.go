@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"strings"
 	"time"
 
 	"murakumo/internal/config/address"
 	"murakumo/internal/config/tree"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/lib/textfile"
 )
 
@@ -137,6 +139,8 @@ type loader struct {
 	files   Files // as they were read
 	// suffix is the domain. It is read before all names.
 	suffix string
+	// site is that of this host. It is read before all virtual IPs.
+	site string
 	// These are the places of values that are checked when everything is read. Each list belongs
 	// to a list of Config.
 	aliasAt    []tree.Value // Aliases
@@ -205,6 +209,9 @@ func (l *loader) load(src *tree.Source, mode fs.FileMode) (*Config, error) {
 	l.cfg.Incomplete = incomplete
 	if d := root.Get("domain"); d != nil {
 		l.suffix = domainOf(d.Text)
+	}
+	if s := root.Get("site"); s != nil {
+		l.site = catalog.LowerName(strings.TrimSpace(s.Text))
 	}
 	l.given = readKeys(l, tree.Value{Node: root}, topKeys, l.cfg)
 	l.finish(file)

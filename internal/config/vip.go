@@ -24,6 +24,8 @@ type VIP struct {
 	NoPrefixRoute bool
 	// InCloud reports that a cloud delivers the address. Outside of all subnets it goes on lo.
 	InCloud bool
+	// IsFar reports that the address is one of another site, which this host only tests. No file has that.
+	IsFar bool
 }
 
 // String returns the VIP in the form of the file.
@@ -58,7 +60,7 @@ const vipForm = "an address with the length of its subnet, such as 10.0.0.100/24
 
 // vipList is one VIP or several.
 var vipList = shortest(listing("`address/length[ interface][ exact]`, one or several", vipForm, func(_ *loader, text string) (VIP, error) { return parseVIP(text) },
-	tree.Stringer).also(notBlank[VIP](vipForm))).comparedAs(prefixesOf)
+	tree.Stringer).also(notBlank[VIP](vipForm)))
 
 // prefixesOf returns virtual IPs without their interfaces, which are the host's own.
 func prefixesOf(vips *[]VIP) string {

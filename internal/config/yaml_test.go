@@ -87,6 +87,7 @@ func TestYAMLRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	try(translated)
+	try(withVIP(t, "fra", bothSites))
 	for _, key := range slices.Sorted(maps.Keys(keyCases)) {
 		if key == "init-script" {
 			continue // it does not run here, so keys would be missing

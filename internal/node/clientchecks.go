@@ -17,7 +17,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe, insp
 	if probe == nil {
 		probe, inspector = clientcheck.RealProbe(c.config), clientcheck.RealInspector(c.config)
 	}
-	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.isSilentActive, c.state, c.journal, c.Peers)
+	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.View, c.isSilentActive, c.state, c.journal, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
 		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,

@@ -23,7 +23,7 @@ func (s Service) LostVIPs(host netip.Addr) (all []LostVIP) {
 	}
 	for _, next := range heirs {
 		for _, vip := range own.Addresses {
-			if !slices.Contains(next.Addresses, vip) {
+			if !slices.Contains(next.Addresses, vip) && !next.IsFarFrom(own.Host) { // another site has its own
 				all = append(all, LostVIP{vip, next})
 			}
 		}

@@ -286,7 +286,8 @@ func (c Candidate) isVirtualIP(a netip.Addr) bool {
 
 func (s Service) addresses(counts func(Candidate, netip.Addr) bool) []netip.Addr {
 	all := []netip.Addr{}
-	for _, c := range s.Candidates {
+	isInUse := func(c Candidate) bool { return c.Site != "" && c.Form == Single && c.HasDuty() } // views show the first address
+	for _, c := range append(s.Select(isInUse), s.Candidates...) {
 		for _, a := range c.Addresses {
 			if counts(c, a) && !slices.Contains(all, a) {
 				all = append(all, a)

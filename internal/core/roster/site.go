@@ -10,3 +10,8 @@ func (q Quorum) NeedsSite(site string) bool {
 	}
 	return len(q) > 0 && 2*outside <= len(q)
 }
+
+// IsFarFrom reports whether two hosts are known to be in different sites.
+func (h Host) IsFarFrom(other Host) bool {
+	return h.Site != "" && other.Site != "" && h.Site != other.Site
+}

@@ -36,6 +36,12 @@ const sshPort = 22
 // address returns the virtual IP for which 127.0.0.1 stands.
 func (c clientCheck) address() netip.Addr { return c.duty.VIPs[0].Prefix.Addr() }
 
+// hash returns the fingerprint.
+func (c clientCheck) hash() string {
+	sum := sha256.Sum256([]byte(c.address().String() + " " + c.duty.ClientCheck.String()))
+	return fmt.Sprintf("%x", sum[:4])
+}
+
 // checksOf returns the client checks of a configuration by alias.
 func checksOf(cfg *config.Config) map[string]clientCheck {
 	timeouts := map[string]time.Duration{}
@@ -50,8 +56,7 @@ func checksOf(cfg *config.Config) map[string]clientCheck {
 		c := clientCheck{duty: d, timeout: min(max(timeouts[d.Name], minTimeout), maxTimeout), listeners: cfg.TestedListeners(d)}
 		c.checkLag = max(cfg.CheckLag(d.Name), d.UnitRule.Lag())
 		c.hostPorts = []uint16{sshPort, cfg.Gossip.Port, cfg.HTTP.Port(), cfg.Port, cfg.TLS.Port}
-		sum := sha256.Sum256([]byte(c.address().String() + " " + d.ClientCheck.String()))
-		c.fingerprint = fmt.Sprintf("%x", sum[:4])
+		c.fingerprint = c.hash()
 		all[d.Name] = c
 	}
 	return all
@@ -90,7 +95,7 @@ func runAtVIP(ctx context.Context, d config.Duty, cfg *config.Config) error {
 func (p Probe) UnlessCutOff(unreachable func([]config.VIP) (why string, since time.Time)) Probe {
 	return func(ctx context.Context, d config.Duty) error {
 		err := p(ctx, d)
-		if !isSilence(err) {
+		if !isSilence(err) || d.VIPs[0].IsFar { // no host has a link to the network of another site
 			return err
 		}
 		if why, _ := unreachable(d.VIPs[:1]); why != "" {

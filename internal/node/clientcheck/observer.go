@@ -245,6 +245,9 @@ func (o *Observer) plan() (plan map[netip.Addr]map[string]question, isUrgent boo
 		}
 		o.watches[alias] = w
 		q := question{Series: w.series, Verdict: w.verdict(time.Now())}
+		if o.View().Site() != "" {
+			q.First = c.address()
+		}
 		if w.keepsVerdict() {
 			q.Verdict = recall(o.State, c).verdict
 		}

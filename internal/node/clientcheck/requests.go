@@ -2,6 +2,7 @@ package clientcheck
 
 import (
 	"encoding/json"
+	"net/netip"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -25,6 +26,8 @@ type question struct {
 	// Series changes whenever the sender begins to serve the alias. Earlier results no longer count then.
 	Series  uint16  `json:"n"`
 	Verdict verdict `json:"verdict,omitzero"`
+	// First is the virtual IP that the sender wants tested, if it has a site.
+	First netip.Addr `json:"first,omitzero"`
 }
 
 // verdict is what the sender has concluded from all testers. The zero value is that clients are served.

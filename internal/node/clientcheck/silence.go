@@ -22,7 +22,7 @@ type IsSilentActive func(alias string, host netip.Addr, since time.Time) bool
 // The caller holds mu.
 func (t *Tester) testSilentHosts(ctx context.Context, testing *sync.WaitGroup, now time.Time) (next time.Time) {
 	for alias, s := range t.series {
-		switch c := t.checks[alias]; {
+		switch c := t.checkOf(alias, s); {
 		case s.unpolled.After(now):
 		case !s.unpolled.IsZero() && t.isSilent(alias, s) && t.state.ProvenCheck(alias) == c.fingerprint:
 			s.unpolled = now.Add(testInterval)

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/check"
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/config"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/report/journal"
 )
 
@@ -40,7 +41,7 @@ func resultsInSilence(t *testing.T, isProven bool, tests []string) string {
 	}
 	isSilent := func(string, netip.Addr, time.Time) bool { return turn() < len(tests) }
 	notes := journal.New(journal.Options{Log: slog.New(slog.DiscardHandler)})
-	tester := NewTester(probe, isSilent, host.State, notes, call.NewPeers(nil, nil))
+	tester := NewTester(probe, func() *catalog.View { return nil }, isSilent, host.State, notes, call.NewPeers(nil, nil))
 	tester.checks = host.checks
 	tester.handlePoll(t.Context(), netip.MustParseAddr("192.0.2.2"), poll{Aliases: map[string]question{"web": {}}})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

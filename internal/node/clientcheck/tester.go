@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/lib/wake"
 	"murakumo/internal/report/journal"
 )
@@ -32,6 +33,7 @@ const (
 // Tester runs client checks for the active hosts that poll it.
 type Tester struct {
 	probe          Probe
+	view           func() *catalog.View
 	isSilentActive IsSilentActive
 	state          *state.File
 	journal        *journal.Journal
@@ -47,6 +49,7 @@ type Tester struct {
 // series has the tests of one alias since an active host began to serve it.
 type series struct {
 	id     seriesID
+	far    []netip.Addr // see farAddresses
 	polled time.Time
 	// unpolled is when the next test is due if no poll comes; zero: the series is over.
 	unpolled time.Time
@@ -84,8 +87,8 @@ type seriesID struct {
 }
 
 // NewTester returns the tester of a host, and lets it handle polls.
-func NewTester(probe Probe, isSilentActive IsSilentActive, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
-	t := &Tester{probe: probe, isSilentActive: isSilentActive, state: file, journal: notes, polled: wake.New(), series: map[string]*series{}}
+func NewTester(probe Probe, view func() *catalog.View, isSilentActive IsSilentActive, file *state.File, notes *journal.Journal, peers *call.Peers) *Tester {
+	t := &Tester{probe: probe, view: view, isSilentActive: isSilentActive, state: file, journal: notes, polled: wake.New(), series: map[string]*series{}}
 	pollRequest.Handle(peers, t.handlePoll)
 	return t
 }
@@ -96,11 +99,12 @@ func (t *Tester) Apply(cfg *config.Config) {
 	defer t.mu.Unlock()
 	t.checks = checksOf(cfg)
 	for alias, s := range t.series {
-		if t.checks[alias].fingerprint != s.id.fingerprint {
+		c := t.checkOf(alias, s)
+		if c.fingerprint != s.id.fingerprint {
 			delete(t.series, alias)
 		}
 		maps.DeleteFunc(s.further, func(at netip.Addr, _ furtherAddress) bool {
-			return !slices.ContainsFunc(t.checks[alias].duty.VIPs, func(v config.VIP) bool { return v.Prefix.Addr() == at })
+			return !slices.ContainsFunc(c.duty.VIPs, func(v config.VIP) bool { return v.Prefix.Addr() == at })
 		})
 	}
 }
@@ -115,12 +119,13 @@ func (t *Tester) handlePoll(_ context.Context, from netip.Addr, p poll) map[stri
 			results[alias] = result{Refusal: "the file of the standby lacks the key"}
 			continue
 		}
-		s, id := t.series[alias], seriesID{from, q.Series, c.fingerprint}
+		far := farAddresses(t.view(), alias, from, q.First)
+		s, id := t.series[alias], seriesID{from, q.Series, c.at(far).fingerprint}
 		if s == nil || s.id != id || now.Sub(s.polled) > forgetAfter {
 			s = s.next(id)
 			t.series[alias] = s
 		}
-		s.polled, s.unpolled = now, now.Add(pollsMissed)
+		s.far, s.polled, s.unpolled = far, now, now.Add(pollsMissed)
 		if p.Begin && now.Sub(s.wanted) >= minGap {
 			s.wanted, s.isDue = now, true
 		}
@@ -150,7 +155,7 @@ func (t *Tester) Run(ctx context.Context) error {
 			t.record(recorded)
 		}
 		for alias, s := range t.series {
-			if c := t.checks[alias]; s.isDue {
+			if c := t.checkOf(alias, s); s.isDue {
 				s.isDue = false
 				delay := s.nextDelay()
 				testing.Go(func() { t.test(ctx, c, s, delay) })
@@ -207,6 +212,9 @@ func (s *series) next(id seriesID) *series {
 		return next
 	}
 	next.glitches = s.glitches
+	if s.id.fingerprint != id.fingerprint { // the service has moved to a site with other addresses
+		return next
+	}
 	for at, a := range s.further {
 		next.further[at] = furtherAddress{hasPassed: a.hasPassed}
 	}

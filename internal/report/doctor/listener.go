@@ -83,11 +83,16 @@ func (a Assessment) AliasesTesting(listener string) (all []string) {
 // lackingListeners adds the hosts of a service that lack a listener which another one has at its
 // virtual IP, or at all addresses if the client check of the service tests it.
 func (x *search) lackingListeners() {
-	servicesAt, testedAt := map[netip.Addr]roster.Service{}, map[string]netip.Addr{}
+	servicesAt, testedAt := map[netip.Addr]roster.Service{}, map[string]map[string]netip.Addr{} // the second one by site and alias
 	for _, s := range x.Services {
 		for _, vip := range s.VirtualIPs() {
 			servicesAt[vip] = s
-			testedAt[s.Name] = cmp.Or(testedAt[s.Name], vip)
+			for _, c := range s.Select(func(c roster.Candidate) bool { return isMeantFor(c, vip) }) {
+				if testedAt[c.Site] == nil {
+					testedAt[c.Site] = map[string]netip.Addr{}
+				}
+				testedAt[c.Site][s.Name] = cmp.Or(testedAt[c.Site][s.Name], vip)
+			}
 		}
 	}
 	type place struct {
@@ -97,7 +102,7 @@ func (x *search) lackingListeners() {
 	compared := map[place]bool{}
 	for _, h := range x.telling() {
 		for _, listener := range h.Facts.Listeners {
-			for _, l := range listener.atVIPs(testedAt) {
+			for _, l := range listener.atVIPs(testedAt[h.Site]) {
 				if s, isAtVIP := servicesAt[l.Listen.Addr()]; isAtVIP && !compared[place{l.Network, l.Listen}] {
 					compared[place{l.Network, l.Listen}] = true
 					x.compareListener(s, h, l)
@@ -105,6 +110,11 @@ func (x *search) lackingListeners() {
 			}
 		}
 	}
+}
+
+// isMeantFor reports whether a virtual IP of a service is not just that of another site.
+func isMeantFor(c roster.Candidate, vip netip.Addr) bool {
+	return c.Site == "" || slices.Contains(c.Addresses, vip)
 }
 
 // atVIPs returns a listener at all addresses once for the virtual IP of each service that tests it, and any other one as it is.
@@ -127,7 +137,7 @@ func (l Listener) atVIPs(vips map[string]netip.Addr) (all []Listener) {
 func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 	for _, c := range s.Candidates {
 		h := x.hosts[c.Address]
-		if h == nil || !h.tellsAllListeners(owner.Facts.Version) {
+		if h == nil || !h.tellsAllListeners(owner.Facts.Version) || !isMeantFor(c, l.Listen.Addr()) {
 			continue
 		}
 		if slices.ContainsFunc(h.Facts.Listeners, func(own Listener) bool { return own.isAt(l) }) {

@@ -179,5 +179,5 @@ func (c *Cluster) holdersOf(d config.Duty) []netip.Addr {
 		moves := c.Cloud.Moves()
 		return moves[max(len(moves)-1, 0):]
 	}
-	return c.World.VIPHolders()
+	return c.World.HoldersOf(vipOf(d.VIPs))
 }

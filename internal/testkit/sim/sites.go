@@ -2,6 +2,7 @@ package sim
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"murakumo/internal/config"
@@ -55,4 +56,18 @@ func (n *Network) distanceLocked(a, b netip.Addr) time.Duration {
 		return n.betweenSites
 	}
 	return 0
+}
+
+// SiteVIP returns the virtual IP of a site after [Cluster.VIPForEachSite]. The site of the first host has [VIP].
+func (c *Cluster) SiteVIP(site string) netip.Addr {
+	first := slices.IndexFunc(c.Hosts, func(h *Host) bool { return h.cfg.Site == site })
+	return netip.AddrFrom4([4]byte{10, byte(first), 0, 200})
+}
+
+// VIPForEachSite gives the hosts of each site their own virtual IP. Call it after [Cluster.OneActive] and [Cluster.WithSites].
+func (c *Cluster) VIPForEachSite() {
+	for _, h := range c.Hosts {
+		vip := netip.PrefixFrom(c.SiteVIP(h.cfg.Site), VIP.Bits())
+		h.Edit(func(cfg *config.Config) { cfg.Duties[0].VIPs = []config.VIP{{Prefix: vip}} })
+	}
 }

@@ -250,6 +250,9 @@ func services(c *config.Config) (all []plan.Service) {
 		s := plan.Service{Name: a.Name, Priority: a.Priority}
 		if d := c.Duty(a.Name); d != nil {
 			s.Exclusive, s.Rank, s.Preempts = d.Exclusive, d.Rank, d.Preempt > 0
+			if d.SiteVIPs == nil {
+				s.Site = c.Site
+			}
 			for _, vip := range d.VIPs {
 				s.VIPs = append(s.VIPs, vip.Prefix.Addr())
 			}

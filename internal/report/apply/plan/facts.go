@@ -89,10 +89,12 @@ type Trial struct {
 
 // Service is what the plan needs to know about an alias of a host.
 type Service struct {
-	Name      string       `json:"name"`
-	VIPs      []netip.Addr `json:"vips,omitempty"`
-	Units     []string     `json:"units,omitempty"` // full names
-	Exclusive bool         `json:"exclusive,omitempty"`
+	Name string       `json:"name"`
+	VIPs []netip.Addr `json:"vips,omitempty"`
+	// Site is that of the host, unless its file has virtual IPs for each site.
+	Site      string   `json:"site,omitempty"`
+	Units     []string `json:"units,omitempty"` // full names
+	Exclusive bool     `json:"exclusive,omitempty"`
 	// Database is its kind, and Data where the server has its data; "": it is no database.
 	Database string `json:"database,omitempty"`
 	Data     string `json:"data,omitempty"`

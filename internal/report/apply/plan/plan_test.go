@@ -109,6 +109,10 @@ func TestRefusals(t *testing.T) {
 		})
 	}
 	for want, prepare := range map[string]func(*Survey){
+		"Write vip for each site, such as {ams: ": func(s *Survey) {
+			s.on(func(t *Trial) { t.After[0].Site = "fra" }, a, b)
+			s.on(func(t *Trial) { t.Before[0].VIPs, t.After[0].Site = []netip.Addr{address(200)}, "ams" }, c)
+		},
 		"b, c: no such program": func(s *Survey) { s.on(func(t *Trial) { t.Mistakes = []string{"no such program"} }, b, c) },
 		"web is exclusive, and www takes its place": everywhere(func(t *Trial) {
 			t.Before[0].Exclusive, t.After[0].Name = true, "www"

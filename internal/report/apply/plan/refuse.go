@@ -44,6 +44,7 @@ func (p *planner) refuseUnsafe() {
 			p.refuseNewHost(after, t)
 			p.refuseDatabase(before, after, t)
 			p.refuseHandover(before, after)
+			p.refuseOneAddress(before, after)
 		}
 		if len(t.Needed) > 0 && !p.Force {
 			p.refuse("the daemon of %s has to restart, and the cluster cannot do without it now: %s. A restart takes a moment, and moves nothing. "+
@@ -142,6 +143,18 @@ func (p *planner) refuseHandover(before, after Service) {
 	for _, vip := range after.VIPs {
 		if !slices.Contains(before.VIPs, vip) {
 			p.refuseTaking(vip, after)
+		}
+	}
+}
+
+// refuseOneAddress refuses a file with the virtual IPs of one site for a service whose sites have different ones.
+func (p *planner) refuseOneAddress(before, after Service) {
+	for _, t := range p.trials {
+		other, _ := find(t.Before, after.Name)
+		areApart := before.Name != "" && other.Name != "" && !slices.Equal(before.VIPs, other.VIPs)
+		if next, _ := find(t.After, after.Name); areApart && after.VIPs != nil && after.Site != "" && next.Site != "" && next.Site != after.Site {
+			p.refuse("the sites of %s have different virtual IPs, and this file would give all of them the same. "+
+				"Write vip for each site, such as {%s: ADDRESS/24, %s: ADDRESS/24}: /usr/share/doc/murakumo/services/sites.md", after.Name, min(after.Site, next.Site), max(after.Site, next.Site))
 		}
 	}
 }

@@ -1,0 +1,114 @@
+package sim_test
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"murakumo/internal/config"
+	"murakumo/internal/core/availability"
+	"murakumo/internal/core/balance"
+	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/sim"
+)
+
+// In these stories, each site has its own virtual IP. The first host is the master, and all others are backups.
+
+func inSites(t *testing.T, sites []string, edit func(*config.Config), story func(t *testing.T, c *sim.Cluster)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		c := sim.NewCluster(t, len(sites)).WithSites(30*time.Millisecond, sites...)
+		if len(sites) > 4 {
+			c.ManyCandidates()
+		}
+		c.OneActive()
+		c.VIPForEachSite()
+		c.Hosts[1].Edit(func(cfg *config.Config) { cfg.Aliases = c.Hosts[2].File().Aliases })
+		for _, h := range c.Hosts {
+			h.SetClientCheck(goodCheck)
+			h.Edit(func(cfg *config.Config) { cfg.Duties[0].MoveWhenUnreached = true })
+			h.Edit(edit)
+		}
+		c.Start()
+		defer c.Stop()
+		time.Sleep(30 * time.Second)
+		story(t, c)
+	})
+}
+
+func asItIs(*config.Config) {}
+
+// held returns "" if only these hosts have a virtual IP, each that of its site, and each DNS leads to the nearest of them.
+func held(c *sim.Cluster, holders ...*sim.Host) func() string {
+	return func() string {
+		all := map[netip.Addr]bool{}
+		for _, h := range holders {
+			all[c.SiteVIP(h.File().Site)] = true
+		}
+		for _, h := range c.Hosts {
+			site := h.File().Site
+			vip := c.SiteVIP(site)
+			if has := slices.Contains(c.World.HoldersOf(vip), h.Addr); has != slices.Contains(holders, h) {
+				return fmt.Sprintf("%v has %v: %t", h.Addr, vip, has)
+			}
+			want := all
+			if all[vip] {
+				want = map[netip.Addr]bool{vip: true}
+			}
+			if h.Running() && fmt.Sprint(nearestAnswer(h)) != fmt.Sprint(want) {
+				return fmt.Sprintf("DNS on %v leads to %v", h.Addr, nearestAnswer(h))
+			}
+		}
+		return ""
+	}
+}
+
+// nearestAnswer returns the addresses of the best priority that DNS on a host answers.
+func nearestAnswer(h *sim.Host) map[netip.Addr]bool {
+	byPriority := map[int]map[netip.Addr]bool{1: {}, 2: {}, 3: {}}
+	for _, e := range balance.Nearest(h.File().Site, h.View().Name(sim.Service).Answers()) {
+		if e.Active {
+			byPriority[int(e.Priority)][e.Addr] = true
+		}
+	}
+	for priority := 1; priority < 3; priority++ {
+		if len(byPriority[priority]) > 0 {
+			return byPriority[priority]
+		}
+	}
+	return byPriority[3]
+}
+
+// obeys gives an order, which must not fail.
+func obeys(t *testing.T, h *sim.Host, o control.Order) {
+	t.Helper()
+	steps, err := h.Core().Order(t.Context(), o)
+	if err != nil || slices.ContainsFunc(steps, func(s control.Step) bool { return s.Failed }) {
+		t.Fatalf("%+v on %s: %+v, %v", o, h.Addr, steps, err)
+	}
+}
+
+// TestAddressOfEachSite: the name follows the service to another site, and standbys test the address that it has there.
+func TestAddressOfEachSite(t *testing.T) {
+	inSites(t, []string{"fra", "ams", "ams"}, asItIs, func(t *testing.T, c *sim.Cluster) {
+		fra, ams := c.Hosts[0], c.Hosts[1]
+		c.Holds(10*time.Second, "fra has its address", held(c, fra))
+		c.Holds(10*time.Second, "nothing is wrong", hasState(t, ams, availability.Up))
+		wantWords(t, statusText(t, ams), "10.0.0.200 +1 server-01 to server-02")
+
+		obeys(t, fra, control.Order{Action: control.Drain})
+		c.Within(time.Second, "ams has its address", held(c, ams))
+		obeys(t, fra, control.Order{Action: control.Undrain})
+		time.Sleep(10 * time.Second)
+		c.Holds(10*time.Second, "nothing is wrong", hasState(t, fra, availability.Up))
+		wantWords(t, statusText(t, fra), "10.1.0.200 +1 server-02 to server-01")
+
+		obeys(t, ams, control.Order{Action: control.Move, Alias: sim.Service, To: "server-01"})
+		time.Sleep(10 * time.Second)
+		blockAt(c, fra, sim.Dropped)
+		c.Within(time.Minute, "only far standbys see that clients fail, and one takes over", held(c, ams))
+	})
+}
