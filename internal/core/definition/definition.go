@@ -93,10 +93,11 @@ func (d Definition) Compares(name Name) bool {
 
 // Differs reports whether two hosts are known to have different values for a key that counts on both.
 func (d Definition) Differs(other Definition, name Name) bool {
-	return d.Keys.meet(other.Keys) && d.Compares(name) && other.Compares(name) && !d.hasSame(other, name)
+	return d.Keys.meet(other.Keys) && d.Compares(name) && other.Compares(name) && !d.HasSame(other, name)
 }
 
-func (d Definition) hasSame(other Definition, name Name) bool {
+// HasSame reports whether two definitions have the same value for a key, or both lack it.
+func (d Definition) HasSame(other Definition, name Name) bool {
 	own, theirs := d.Settings[name].Hashes, other.Settings[name].Hashes
 	return own == theirs || own.meet(theirs)
 }

@@ -51,7 +51,7 @@ type Situation struct {
 	Barred []netip.Addr
 	// Lagging are the replicas that need long to apply their log, see [State.LateBy].
 	Lagging []netip.Addr
-	// SamePromise are the living hosts whose files are known to have the synchronous and strict of this one.
+	// SamePromise are the living hosts whose files are known to have the synchronous, strict and sites of this one.
 	SamePromise []netip.Addr
 	// LeaseVersion is the newest version of the lease that this host has heard of without asking
 	// the arbiter. Each new topology has a new version.

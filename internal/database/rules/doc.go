@@ -80,8 +80,8 @@
 //  30. Unseen is not down. A primary that runs, and that its daemon cannot look at, is stopped only for
 //     a successor whose server answers, or when the lease is lost. A replica in that state is not
 //     restarted while its primary is silent, too. See unseen.go.
-//  31. Keep the promise. A successor whose file has a weaker synchronous or strict keeps the values of
-//     its predecessor, until a person changes or confirms its own. See promise.go.
+//  31. Keep the promise. A successor whose file has a weaker synchronous or strict, or lacks sites: zones,
+//     keeps the values of its predecessor, until a person changes or confirms its own. See promise.go.
 //  32. Sites narrow the choice. With zones, commits wait for a replica in another site. With disaster
 //     recovery they wait for none there, and the primary leaves its site only by an order. See sites.go.
 //

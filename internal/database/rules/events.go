@@ -129,7 +129,7 @@ type (
 	}
 	// PromotionCanceled withdraws PromotionOrdered.
 	PromotionCanceled struct{}
-	// PromiseLowered confirms the synchronous and strict of this primary (rule 31, keep the promise).
+	// PromiseLowered confirms the file of this primary (rule 31, keep the promise).
 	PromiseLowered struct{}
 	// Rebuild orders this host to copy the data of the primary. The old data are kept aside.
 	Rebuild struct{}

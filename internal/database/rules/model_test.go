@@ -186,11 +186,11 @@ func (m *model) reset(seed uint64, n, synchronous int) {
 		m.castRoles()
 	}
 	m.always = m.confirmers(nobody) - 1
-	if m.weaker = seed&withWeakerFiles != 0; m.weaker {
-		m.makePromise()
-	}
 	if hasShape {
 		m.place()
+	}
+	if m.weaker = seed&withWeakerFiles != 0; m.weaker {
+		m.makePromise()
 	}
 	m.earlier = m.topology
 	m.lease, m.holder, a.lease, a.takes = 1, 0, 1, true

@@ -4,18 +4,22 @@ import (
 	"cmp"
 	"testing"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/database/modelserver"
 	"murakumo/internal/testkit/needs"
 )
 
 // withWeakerFiles is added to any seed: only the file of the first primary has the rule of the history. The other hosts
-// have a lower synchronous, and no strict. All that the model demands stays as it is (rule 31, keep the promise).
+// have a lower synchronous, no strict and no zones. All that the model demands stays as it is (rule 31, keep the promise).
 const withWeakerFiles = 1 << 21
 
 // weaken returns the configuration of a host with its own file.
 func (m *model) weaken(i int, cfg Config) Config {
 	if m.weaker && i != 0 {
 		cfg.Synchronous, cfg.Strict = max(0, cfg.Synchronous-i), false
+		if cfg.Shape == catalog.Zones {
+			cfg.Shape = catalog.NoShape
+		}
 	}
 	return cfg
 }
@@ -41,7 +45,7 @@ func (m *model) checkPromise() {
 
 func TestModelOfWeakerFiles(t *testing.T) {
 	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), skippedHistories(t)
-	for _, kind := range []uint64{0, withWatermarks, withPauses, withSets, withVolatile} {
+	for _, kind := range []uint64{0, withWatermarks, withPauses, withSets, withVolatile, withShapes} {
 		if seed, what := play(t, kind+withWeakerFiles+skipped, n/8, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
 		}

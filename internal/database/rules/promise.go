@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"murakumo/internal/core/catalog"
 )
 
 // This file has rule 31, keep the promise. The topology stores what commits wait for, so the file of a
@@ -14,17 +16,20 @@ import (
 //   - the files of all data hosts ask for less, also the one that the promise came from, or
 //   - an operator orders it.
 
-// Promise is what commits wait for: the keys synchronous and strict.
+// Promise is what commits wait for: the keys synchronous and strict, and sites: zones.
 type Promise struct {
 	Synchronous int
 	Strict      bool
+	Zones       bool
 }
 
-func (cfg Config) promise() Promise { return Promise{cfg.Synchronous, cfg.Strict} }
+func (cfg Config) promise() Promise {
+	return Promise{cfg.Synchronous, cfg.Strict, cfg.Shape == catalog.Zones}
+}
 
 // atLeast returns the stronger value of each key.
 func (p Promise) atLeast(other Promise) Promise {
-	return Promise{max(p.Synchronous, other.Synchronous), p.Strict || other.Strict}
+	return Promise{max(p.Synchronous, other.Synchronous), p.Strict || other.Strict, p.Zones || other.Zones}
 }
 
 // beside returns the keys in which a promise differs from another one, as a file has them.
@@ -35,6 +40,12 @@ func (p Promise) beside(other Promise) string {
 	}
 	if p.Strict != other.Strict {
 		keys = append(keys, fmt.Sprint("strict: ", p.Strict))
+	}
+	if p.Zones && !other.Zones {
+		keys = append(keys, "sites: zones")
+	}
+	if !p.Zones && other.Zones {
+		keys = append(keys, "no zones")
 	}
 	return strings.Join(keys, " and ")
 }
@@ -50,15 +61,21 @@ type StoredPromise struct {
 }
 
 // MarshalText returns the short form for which a lease has room, such as "1 t 0 f 10.0.0.1".
+// With zones, two more letters follow: for the promise, and for the file.
 func (p StoredPromise) MarshalText() ([]byte, error) {
 	letter := map[bool]string{true: "t", false: "f"}
-	return fmt.Appendf(nil, "%d %s %d %s %v", p.Synchronous, letter[p.Strict], p.File.Synchronous, letter[p.File.Strict], p.From), nil
+	text := fmt.Appendf(nil, "%d %s %d %s %v", p.Synchronous, letter[p.Strict], p.File.Synchronous, letter[p.File.Strict], p.From)
+	if p.Zones {
+		text = fmt.Appendf(text, " t %s", letter[p.File.Zones])
+	}
+	return text, nil
 }
 
 // UnmarshalText reads that form. A later release may add words at its end.
 func (p *StoredPromise) UnmarshalText(text []byte) error {
 	var from string
-	if _, err := fmt.Sscan(string(text), &p.Synchronous, &p.Strict, &p.File.Synchronous, &p.File.Strict, &from); err != nil {
+	const needed = 5
+	if n, err := fmt.Sscan(string(text), &p.Synchronous, &p.Strict, &p.File.Synchronous, &p.File.Strict, &from, &p.Zones, &p.File.Zones); n < needed {
 		return fmt.Errorf("the promise %q: %w", text, err)
 	}
 	p.From, _ = netip.ParseAddr(from) // it can be invalid
@@ -82,6 +99,9 @@ func (s State) InForce(file Config) Config {
 	}
 	p := stored.atLeast(file.promise())
 	file.Synchronous, file.Strict = p.Synchronous, p.Strict
+	if p.Zones {
+		file.Shape = catalog.Zones
+	}
 	return file
 }
 
@@ -118,6 +138,9 @@ func (s *step) promiseAfter(stored StoredPromise, wasPrimary bool) StoredPromise
 	}
 	if wasPrimary && own.Strict != stored.File.Strict {
 		kept.Strict = own.Strict
+	}
+	if wasPrimary && own.Zones != stored.File.Zones {
+		kept.Zones = own.Zones
 	}
 	if s.AsPrimary.LowersPromise || s.allFilesAgree(stored.From) {
 		kept = own

@@ -16,6 +16,7 @@ func TestPromiseOfTakeover(t *testing.T) {
 	}
 	made := func(host int, p Promise) StoredPromise { return StoredPromise{Promise: p, File: p, From: addrOf(host)} }
 	keptFrom := func(host int) StoredPromise { return StoredPromise{Promise: strict, File: none, From: addrOf(host)} }
+	zones := Promise{Synchronous: 1, Zones: true}
 	both := []netip.Addr{addrOf(1), addrOf(2)}
 	for name, x := range map[string]struct {
 		topology   Topology
@@ -25,7 +26,9 @@ func TestPromiseOfTakeover(t *testing.T) {
 	}{
 		"a weaker successor":                 {topology: stored(1, made(1, strict)), file: none, want: strict},
 		"a stronger successor":               {topology: stored(1, made(1, one)), file: strict, want: strict},
-		"each key by itself":                 {topology: stored(1, made(1, strict)), file: Promise{Synchronous: 2}, want: Promise{2, true}},
+		"each key by itself":                 {topology: stored(1, made(1, strict)), file: Promise{Synchronous: 2}, want: Promise{2, true, false}},
+		"a successor without zones":          {topology: stored(1, made(1, zones)), file: one, want: zones},
+		"the primary's file loses zones":     {topology: stored(0, made(0, zones)), file: one, want: one},
 		"its restart":                        {topology: stored(0, keptFrom(1)), file: none, want: strict},
 		"the primary's file is lowered":      {topology: stored(0, made(0, strict)), file: none, want: none},
 		"another key of that file changes":   {topology: stored(0, keptFrom(1)), file: one, want: strict},
@@ -38,7 +41,7 @@ func TestPromiseOfTakeover(t *testing.T) {
 	} {
 		n := newNode(t)
 		n.Data.Watermark.Promise, n.at.SamePromise = x.seen, x.same
-		file := Config{Self: addrOf(0), Synchronous: x.file.Synchronous, Strict: x.file.Strict}
+		file := Config{Self: addrOf(0), Synchronous: x.file.Synchronous, Strict: x.file.Strict} // no file has zones
 		next, _ := Step(file, n.State, n.now, n.at, Take{Token: 2, Topology: x.topology})
 		if got := next.InForce(file).promise(); got != x.want || !next.HoldsLease() {
 			t.Errorf("%s: %+v is in force, want %+v", name, got, x.want)
@@ -47,7 +50,8 @@ func TestPromiseOfTakeover(t *testing.T) {
 }
 
 func TestPromiseIsStored(t *testing.T) {
-	for _, want := range []StoredPromise{{}, {From: addrOf(0)}, {Promise: Promise{2, true}, File: Promise{1, false}, From: netip.IPv6Loopback()}} {
+	for _, want := range []StoredPromise{{}, {From: addrOf(0)}, {Promise: Promise{2, true, false}, File: Promise{1, false, false}, From: netip.IPv6Loopback()},
+		{Promise: Promise{Zones: true}, From: addrOf(0)}, {Promise: Promise{Zones: true}, File: Promise{Zones: true}, From: addrOf(0)}} {
 		text, _ := json.Marshal(Topology{Promise: want})
 		var got Topology
 		if err := json.Unmarshal(text, &got); err != nil || got.Promise != want {
@@ -59,7 +63,7 @@ func TestPromiseIsStored(t *testing.T) {
 // A replica with a weaker file reports its progress and keeps its data as the promise of its primary needs.
 func TestReplicaKeepsThePromise(t *testing.T) {
 	n, topology := newNode(t), topologyOf(1, 3, 7, three)
-	topology.Promise = StoredPromise{Promise: Promise{2, true}, From: addrOf(1)}
+	topology.Promise = StoredPromise{Promise: Promise{2, true, false}, From: addrOf(1)}
 	n.step(n.done(TaskDone{Token: 7, Topology: topology}))
 	if got := n.InForce(Config{}).promise(); got != topology.Promise.Promise {
 		t.Errorf("%+v is in force", got)

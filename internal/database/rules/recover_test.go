@@ -99,13 +99,14 @@ func TestTopologyHasRoom(t *testing.T) {
 		long[i] = netip.MustParseAddr(fmt.Sprintf("fd00:1111:2222:3333:4444:5555:6666:%d", 7770+i))
 	}
 	n = Topology{SystemID: "7550000000000000000", Primary: long[0], Timeline: 1 << 32, Token: 1 << 62, DataHosts: long}
-	n.Promise = StoredPromise{Promise: Promise{4, true}, File: Promise{3, true}, From: netip.IPv6Unspecified()} // as it is stored without room
+	n.Promise = StoredPromise{Promise: Promise{4, true, false}, File: Promise{3, true, false}, From: netip.IPv6Unspecified()} // as it is stored without room
 	for timeline := range uint64(2 * maxPromotions) {
 		n.Lineage = n.Lineage.merge(Lineage{[]Promotion{{1<<32 + timeline, database.Position{Timeline: 1 << 32, Offset: 1 << 63}}}, 1 << 32, 1 << 32, 1 << 32, 1 << 32, 1 << 16}).trimmed(database.History{})
 	}
 	inSite, fewer := n, n
 	inSite.Home = Home{Site: strings.Repeat("a", 63), Shape: 2}
-	fewer.Home, fewer.DataHosts = inSite.Home, long[1:]
+	inSite.Promise.Zones = true
+	fewer.Home, fewer.Promise, fewer.DataHosts = inSite.Home, inSite.Promise, long[1:]
 	for _, n := range []Topology{n, inSite, fewer} {
 		n.Lineage = n.Lineage.trimmedTo(n.roomForPromotions(), database.History{})
 		for i := range n.DataHosts {

@@ -263,7 +263,7 @@ type PrimaryState struct {
 	SyncFault          problem.Faults
 	// CommitTested reports that a first commit was confirmed since the promotion, or waits because of strict.
 	CommitTested bool
-	// LowersPromise reports that an operator has confirmed the synchronous and strict of this host.
+	// LowersPromise reports that an operator has confirmed the promise in the file of this host.
 	LowersPromise bool
 	// UnloggedRecorded reports that recordUnlogged has made its attempt.
 	UnloggedRecorded bool

@@ -59,7 +59,7 @@ func (s *step) requireAllHosts(known []netip.Addr) {
 	t := &s.Lease.Topology
 	t.Primary = netip.Addr{}
 	t.Timeline = max(t.Timeline, s.Server.Timeline) + maxForgotten
-	if s.cfg.Shape == catalog.DisasterRecovery && !s.IsRemote(s.cfg) {
+	if s.file.Shape == catalog.DisasterRecovery && !s.IsRemote(s.file) {
 		t.Timeline += maxForgotten // another site may have made the first jump, from the same timeline
 	}
 	t.Floor = Floor{} // an operator may have given up commits below it since
@@ -100,7 +100,7 @@ func (s *step) beginTakeover() {
 		s.refuseTakeover(errSuperseded)
 	case s.Data.SystemID != "" && !s.hasOurData():
 		s.refuseTakeover(whyNotOurs(s.Server))
-	case s.leavesSite(s.cfg, s.Lease.Topology): // the duty has asked with an older topology
+	case s.leavesSite(s.file, s.Lease.Topology): // the duty has asked with an older topology
 		s.refuseTakeover(errRemote)
 	case hasClients && s.isUnseenPrimary():
 		s.keepUnseenPrimary()

@@ -58,7 +58,8 @@ func samePromise(view *catalog.View, name string) (hosts []netip.Addr) {
 	own := publishedDefinition(view, name, view.Self())
 	for _, host := range exclusive.Others(view, name) {
 		member, _ := view.Member(host)
-		if member.Status == catalog.Alive && own.ProvesEqual(publishedDefinition(view, name, host), "synchronous", "strict") {
+		other := publishedDefinition(view, name, host)
+		if member.Status == catalog.Alive && own.ProvesEqual(other, "synchronous", "strict") && own.HasSame(other, "sites") {
 			hosts = append(hosts, host)
 		}
 	}

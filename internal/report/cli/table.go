@@ -140,7 +140,7 @@ var table = []group{
 			example: "clear-loss db",
 		}, {
 			word: "lower-promise", args: "NAME", takes: "json", run: orderDatabase,
-			summary: "let the weaker synchronous and strict of this primary count",
+			summary: "let the weaker synchronous, strict and sites of this primary count",
 			detail:  "Until then, a primary keeps the values of its predecessor. Afterwards a takeover can lose more.",
 			example: "lower-promise db",
 		}, {

@@ -23,7 +23,7 @@ const (
 	AcceptLoss DatabaseOrder = "accept-loss"
 	// ClearLoss ends the warning of this host about transactions that were lost or discarded.
 	ClearLoss DatabaseOrder = "clear-loss"
-	// LowerPromise lets the weaker synchronous and strict of this primary count, in place of those of its predecessor.
+	// LowerPromise lets the weaker promise of this primary count, in place of that of its predecessor.
 	LowerPromise DatabaseOrder = "lower-promise"
 	// Promote makes this host the primary, also if it never takes over by itself. It has a method of its own.
 	Promote DatabaseOrder = "promote"
