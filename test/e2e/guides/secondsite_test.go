@@ -37,6 +37,5 @@ func TestSecondSite(t *testing.T) {
 		heal()
 	})
 	s.run(page, "The first site returns")
-	s.write()
-	s.expectRows()
+	s.finish()
 }
