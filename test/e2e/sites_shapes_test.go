@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"murakumo/internal/testkit/needs"
+	"murakumo/test/e2e/wan"
 )
 
 // This file has the two shapes of a database, in routed sites that are 30 ms apart.
@@ -54,6 +55,9 @@ func TestZones(t *testing.T) {
 		d.awaitWrites(t, time.Now())
 		pause, _ := d.writers.pause(lost.Add(-time.Second))
 		t.Logf("after the loss of fra, no write was confirmed for %v", pause)
+		if within := limit(5 * time.Second); pause > within {
+			t.Errorf("writes have to return within %v", within)
+		}
 		next := d.primary(t)
 		d.missing(t, next, time.Time{})
 
@@ -82,6 +86,9 @@ func TestRecoveryDrill(t *testing.T) {
 		without := d.commitTime(t)
 		heal()
 		t.Logf("a commit in fra takes %v with ams, and %v without it (medians)", with, without)
+		if with >= wan.RoundTrip {
+			t.Errorf("that is long enough to wait for ams, which is %v away", wan.RoundTrip)
+		}
 		d.settleSites(t, d.data[0])
 	})
 }
