@@ -254,7 +254,7 @@ func (v *voter) callElection() {
 func (v *voter) standAgain() {
 	if v.raft.BasicStatus().RaftState != raft.StateCandidate {
 		v.stands = 0
-	} else if v.stands++; v.stands == 2+slices.Index(v.voters, v.self) {
+	} else if v.stands++; v.stands == 2+slices.Index(v.voting(), v.self) {
 		_ = v.raft.Campaign() // an error means that there is no election to win
 	}
 }

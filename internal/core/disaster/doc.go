@@ -16,6 +16,8 @@
 //  5. Hosts pass on how long ago it was ruled out. So a failover, or a restart of one host after the
 //     other, needs no other site. Only the age of a primary counts across sites.
 //  6. Nothing of this is stored. A site whose daemons have all ended knows nothing, whatever an operator has said before.
+//  7. A host can have been off while a site was added. So hosts tell each other the data hosts, and one that knows
+//     of no other site has to hear most of the voters.
 //
 // No rule stops a host that is active. So a site that was cut off, and never stopped, keeps its primary.
 //

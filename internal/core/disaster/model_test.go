@@ -11,7 +11,8 @@ import (
 )
 
 // The model: the site fra has two data hosts, a witness and all voters. ams has two data hosts. Hosts lose their
-// power, the link and single ways are cut, and an operator promotes a host when the other site has stopped.
+// power, the link and single ways are cut, and an operator promotes a host when the other site has stopped. In some
+// runs, a host of fra was off when ams was added.
 //
 // A violation is a host that may take a lease and lacks an arbiter that was started in the other site.
 
@@ -29,7 +30,7 @@ func addresses(numbers ...int) (all []netip.Addr) {
 // layoutOf has hosts 1 to 3 in fra, 4 to 6 in ams, and 7 in ber.
 func layoutOf(self int, voters ...int) Layout {
 	siteOf := func(h netip.Addr) string { return []string{"fra", "ams", "ber"}[(h.As4()[3]-1)/3] }
-	return Layout{Self: address(self), DataHosts: addresses(1, 2, 4, 5), Voters: addresses(voters...), SiteOf: siteOf}
+	return Layout{Self: address(self), DataHosts: addresses(1, 2, 4, 5), Voters: addresses(voters...), Seated: addresses(voters...), SiteOf: siteOf}
 }
 
 type host struct {
@@ -90,6 +91,9 @@ func (m *model) second() {
 			if m.reaches(h, other) {
 				reports[other.Self] = other.watch.Report(m.now, other == m.primary)
 				h.epoch = max(h.epoch, other.epoch)
+				if len(other.DataHosts) > len(h.DataHosts) {
+					h.DataHosts = other.DataHosts
+				}
 			}
 		}
 		if h.up {
@@ -169,6 +173,9 @@ func TestModel(t *testing.T) {
 	first, runs, promotions := needs.Seed(t), needs.Size(40, 100, 5000), 0
 	for seed := first; seed < first+uint64(runs); seed++ {
 		m := newModel(seed)
+		if seed%2 == 0 {
+			m.hosts[1].up, m.hosts[1].DataHosts = false, addresses(1, 2)
+		}
 		for range 80 {
 			m.disturb()
 			for range []int{0, 1, 1, 3, 3, 65}[m.IntN(6)] {
@@ -211,16 +218,31 @@ func TestFarSiteIsDown(t *testing.T) {
 	}
 }
 
+// TestSecondDatabase: it waits for its own promotion, which needs no new arbiter while the first one has a primary.
+func TestSecondDatabase(t *testing.T) {
+	var w Watch
+	w.RuleOut(OtherServices, time.Second)
+	if w.HasLatelyServed(time.Second) {
+		t.Error("the holder of another service vouches for the arbiter")
+	}
+	w.RuleOut(database, time.Second)
+	if w.MayTake("second", time.Second) || !w.HasLatelyServed(Grace) || w.HasLatelyServed(Grace+time.Second) {
+		t.Errorf("with a primary of the first database: %+v", w)
+	}
+}
+
 func TestSeats(t *testing.T) {
 	for _, c := range []struct {
 		name           string
 		voters, seated []int // without seated, the configured voters vote
 		up             []int // the first one has the primary
+		earlier        int   // has an earlier release
 		want           []int
 	}{
 		{name: "at home", voters: []int{1, 2, 3}, up: []int{1, 2, 3, 4, 5, 6}},
 		{name: "a voter in each site", voters: []int{1, 4, 7}, up: []int{4, 1, 2, 5, 6, 7}},
 		{name: "a drill", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3, 5, 6}, want: []int{4, 5, 6}},
+		{name: "a drill with an earlier release", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3, 5, 6, 7}, earlier: 7},
 		{name: "a drill to two hosts", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3, 5}, want: []int{1, 4, 5}},
 		{name: "a drill to one host", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3}},
 		{name: "three are left", voters: []int{1, 2, 3}, seated: []int{5}, up: []int{5, 4, 6}, want: []int{4, 5, 6}},
@@ -232,14 +254,13 @@ func TestSeats(t *testing.T) {
 	} {
 		reports := map[netip.Addr]Report{}
 		for i, n := range c.up {
-			reports[address(n)] = Report{HasPrimary: i == 0}
+			reports[address(n)] = Report{HasPrimary: i == 0, IsEarlier: n == c.earlier}
 		}
 		l := layoutOf(1, c.voters...)
-		seated := l.Voters
 		if c.seated != nil {
-			seated = addresses(c.seated...)
+			l.Seated = addresses(c.seated...)
 		}
-		if got := Seats(l, seated, c.seated != nil, reports); !slices.Equal(got, addresses(c.want...)) {
+		if got := Seats(l, c.seated != nil, reports); !slices.Equal(got, addresses(c.want...)) {
 			t.Errorf("%s: %v, want hosts %v", c.name, got, c.want)
 		}
 	}

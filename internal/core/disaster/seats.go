@@ -7,13 +7,16 @@ import (
 )
 
 // Seats returns which hosts should vote, ascending, so that no other site can stop a primary by its
-// loss. It returns nil if nothing is to change. seated vote now, and isAway reports that they need
-// not be the configured voters. reports are from the hosts that could vote.
-func Seats(l Layout, seated []netip.Addr, isAway bool, reports map[netip.Addr]Report) []netip.Addr {
-	eligible := slices.Clone(seated) // a silent voter keeps its seat
+// loss. It returns nil if nothing is to change. isAway reports that the seated hosts need
+// not be the configured voters. reports are from the hosts that could vote, and from those that take leases.
+func Seats(l Layout, isAway bool, reports map[netip.Addr]Report) []netip.Addr {
+	eligible := slices.Clone(l.Seated) // a silent voter keeps its seat
 	var primaries []netip.Addr
 	for host, r := range reports {
-		if !slices.Contains(eligible, host) && (l.SiteOf(host) != "" || slices.Contains(l.Voters, host)) {
+		if r.IsEarlier && !isAway {
+			return nil
+		}
+		if !r.IsEarlier && !slices.Contains(eligible, host) && (l.SiteOf(host) != "" || slices.Contains(l.Voters, host)) {
 			eligible = append(eligible, host)
 		}
 		if r.HasPrimary {
@@ -40,7 +43,7 @@ func Seats(l Layout, seated []netip.Addr, isAway bool, reports map[netip.Addr]Re
 			trueFirst(follows && isNear(a), follows && isNear(b)),
 			trueFirst(isConfigured(a), isConfigured(b)),
 			trueFirst(isNear(a), isNear(b)),
-			trueFirst(slices.Contains(seated, a), slices.Contains(seated, b)),
+			trueFirst(slices.Contains(l.Seated, a), slices.Contains(l.Seated, b)),
 			a.Compare(b))
 	})
 	odd := seats - 1 + seats%2 // a further voter would only be one more that can fail

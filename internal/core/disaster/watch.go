@@ -22,8 +22,8 @@ type Layout struct {
 	Self netip.Addr
 	// DataHosts are the hosts of all databases with disaster recovery, ascending, also silent ones.
 	DataHosts []netip.Addr
-	// Voters are the configured ones, ascending.
-	Voters []netip.Addr
+	// Voters are the configured ones, and Seated those that vote now. Both are ascending.
+	Voters, Seated []netip.Addr
 	// SiteOf returns "" for a host without a site, which is none of DataHosts.
 	SiteOf func(netip.Addr) string
 }
@@ -35,8 +35,11 @@ func (l Layout) in(site string, hosts []netip.Addr) []netip.Addr {
 
 func (l Layout) hasQuorum(site string) bool { return 2*len(l.in(site, l.Voters)) > len(l.Voters) }
 
-// SpansSites reports whether a data host is in another site than this host. Otherwise no rule applies.
-func (l Layout) SpansSites() bool { return len(l.in(l.SiteOf(l.Self), l.DataHosts)) < len(l.DataHosts) }
+// mayLackSite reports whether this host knows of no other site, and too few voters have told it theirs (rule 7).
+func (l Layout) mayLackSite(reports map[netip.Addr]Report) bool {
+	silent := slices.DeleteFunc(slices.Clone(l.Seated), func(h netip.Addr) bool { _, responds := reports[h]; return responds })
+	return len(l.in(l.SiteOf(l.Self), l.DataHosts)) == len(l.DataHosts) && 2*len(silent) >= len(l.Seated)
+}
 
 // Report is what one host tells another.
 type Report struct {
@@ -45,6 +48,8 @@ type Report struct {
 	// HasPrimary reports that the host runs a primary now, SawPrimary that its daemon has seen one anywhere.
 	HasPrimary bool `json:"primary,omitempty"`
 	SawPrimary bool `json:"saw_primary,omitempty"`
+	// IsEarlier stands for the response of an earlier release, which asks only the configured voters.
+	IsEarlier bool `json:"-"`
 }
 
 // Watch is what one run of a daemon knows. Its times are those of a clock that also runs during suspend.
@@ -64,7 +69,7 @@ func (w *Watch) RuleOut(subject string, at time.Duration) {
 }
 
 // Hear takes the reports of a round that began at a time, with that of this host. The caller has learnt
-// their arbiters before. It returns the silent hosts that may have been promoted.
+// their arbiters and their data hosts before. It returns the silent hosts that may have been promoted.
 func (w *Watch) Hear(began time.Duration, l Layout, reports map[netip.Addr]Report) (awaited []netip.Addr) {
 	for host, r := range reports {
 		w.sawPrimary = w.sawPrimary || r.HasPrimary
@@ -80,7 +85,7 @@ func (w *Watch) Hear(began time.Duration, l Layout, reports map[netip.Addr]Repor
 			awaited = append(awaited, host)
 		}
 	}
-	if len(awaited) == 0 {
+	if len(awaited) == 0 && !l.mayLackSite(reports) {
 		w.RuleOut(allServices, began)
 	}
 	return awaited
@@ -100,6 +105,17 @@ func (w *Watch) MayTake(subject string, now time.Duration) bool {
 	for about, at := range w.ruledOut {
 		counts := about == subject || about == allServices || subject == OtherServices
 		if counts && now-at < Grace {
+			return true
+		}
+	}
+	return false
+}
+
+// HasLatelyServed reports whether any database has had a primary within Grace. Then the arbiter that this host
+// knows is the newest, because nobody gives up a site that has one.
+func (w *Watch) HasLatelyServed(now time.Duration) bool {
+	for subject, at := range w.ruledOut {
+		if subject != allServices && subject != OtherServices && now-at < Grace {
 			return true
 		}
 	}

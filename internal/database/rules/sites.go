@@ -120,11 +120,14 @@ func (s *step) dueHome(t Topology) Home {
 }
 
 // IsRemote reports whether only an operator may make this host the primary, because it is not in the site of the last one.
-// The file of either host is enough for that.
 func (s State) IsRemote(cfg Config) bool {
 	home := s.Data.Watermark.Home
-	stays := home.Shape == catalog.DisasterRecovery || cfg.Shape == catalog.DisasterRecovery
-	return stays && home.Site != "" && !isNear(home.Site, cfg.Site)
+	return s.recovers(cfg) && home.Site != "" && !isNear(home.Site, cfg.Site)
+}
+
+// recovers reports whether the database has disaster recovery. The file of this host or of the last primary is enough for that.
+func (s State) recovers(cfg Config) bool {
+	return s.Data.Watermark.Home.Shape == catalog.DisasterRecovery || cfg.Shape == catalog.DisasterRecovery
 }
 
 // AwaitsMove reports whether this host is remote, and no order lets it take over now.

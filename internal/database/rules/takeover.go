@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"murakumo/internal/core/catalog"
 	"murakumo/internal/database"
 )
 
@@ -59,7 +58,7 @@ func (s *step) requireAllHosts(known []netip.Addr) {
 	t := &s.Lease.Topology
 	t.Primary = netip.Addr{}
 	t.Timeline = max(t.Timeline, s.Server.Timeline) + maxForgotten
-	if s.file.Shape == catalog.DisasterRecovery && !s.IsRemote(s.file) {
+	if s.recovers(s.file) && !s.IsRemote(s.file) {
 		t.Timeline += maxForgotten // another site may have made the first jump, from the same timeline
 	}
 	t.Floor = Floor{} // an operator may have given up commits below it since

@@ -27,6 +27,8 @@ const (
 	siteRound = time.Second
 	// hurriedRound is the least time between two rounds while this host may take no lease.
 	hurriedRound = 200 * time.Millisecond
+	// idleRound is the time between two rounds of a host that only shows the voters to operators.
+	idleRound = 10 * time.Second
 	// maxStandIns is how many hosts of each site are asked only because they could vote.
 	maxStandIns = 5
 )
@@ -42,39 +44,75 @@ type siteWatch struct {
 
 type siteReport struct {
 	disaster.Report
-	Seating arbiter.Seating `json:"seating,omitzero"`
+	Seating arbiter.Seating                   `json:"seating,omitzero"`
+	Hosts   map[netip.Addr]state.RecoveryHost `json:"hosts,omitempty"`
+	// Starts reports that the host may not know the newest arbiter that it has voted for. The report counts as none.
+	Starts bool `json:"starts,omitempty"`
 }
 
 // recoveryHosts returns the hosts of the databases with disaster recovery, also those of which no table has
-// records now. Callers hold the mutex, and must not change the result.
+// records now. The key in the file of one host counts for all. Callers hold the mutex, and must not change the result.
 func (s *shared) recoveryHosts() map[netip.Addr]state.RecoveryHost {
 	view := s.Catalog.View()
 	if view == s.sites.view {
 		return s.sites.hosts
 	}
-	hosts := map[netip.Addr]state.RecoveryHost{}
+	hosts, recovers := map[netip.Addr]state.RecoveryHost{}, map[string]bool{}
 	for host, h := range s.State.RecoveryHosts() {
-		if m, isMember := view.Member(host); m.Set == nil && m.Status != catalog.Removed && (isMember || !s.isForgotten(host)) {
+		if s.isOnlyRemembered(view, host) {
 			hosts[host] = h
+			for _, name := range h.Databases {
+				recovers[name] = true
+			}
 		}
 	}
+	leased := map[netip.Addr][]string{}
 	for m := range view.Members() {
 		if m.Set == nil || m.Set.Site() == "" || m.Status == catalog.Removed {
 			continue
 		}
-		h := state.RecoveryHost{Site: m.Set.Site()}
 		for r := range m.Set.Records() {
-			if r.Candidate().Recovers && !slices.Contains(h.Databases, r.Name) {
-				h.Databases = append(h.Databases, r.Name)
+			if c := r.Candidate(); c.Recovers || c.Lease != 0 {
+				leased[m.Owner], recovers[r.Name] = append(leased[m.Owner], r.Name), recovers[r.Name] || c.Recovers
 			}
 		}
-		if slices.Sort(h.Databases); len(h.Databases) > 0 {
-			hosts[m.Owner] = h
+	}
+	for host, names := range leased {
+		names = slices.DeleteFunc(names, func(name string) bool { return !recovers[name] })
+		if m, _ := view.Member(host); len(names) > 0 {
+			hosts[host] = state.RecoveryHost{Site: m.Set.Site(), Databases: slices.Compact(slices.Sorted(slices.Values(names)))}
 		}
 	}
 	s.State.NoteRecoveryHosts(hosts)
 	s.sites.hosts, s.sites.view = hosts, view
 	return hosts
+}
+
+// isOnlyRemembered reports whether a host still belongs to the cluster, although the table has no records of it.
+func (s *shared) isOnlyRemembered(view *catalog.View, host netip.Addr) bool {
+	m, isMember := view.Member(host)
+	return m.Set == nil && m.Status != catalog.Removed && (isMember || !s.isForgotten(host))
+}
+
+// learnRecoveryHosts adds the data hosts that only another host knows.
+func (s *shared) learnRecoveryHosts(told map[netip.Addr]state.RecoveryHost) {
+	s.sites.mu.Lock()
+	defer s.sites.mu.Unlock()
+	for host, h := range told {
+		if _, isKnown := s.recoveryHosts()[host]; !isKnown && catalog.ValidSite(h.Site) == nil && s.isOnlyRemembered(s.sites.view, host) {
+			hosts := maps.Clone(s.sites.hosts)
+			hosts[host] = h
+			s.State.NoteRecoveryHosts(hosts)
+			s.sites.view = nil
+		}
+	}
+}
+
+// Recovers reports whether this host has a database with disaster recovery, by its own file or that of another host.
+func (s *shared) Recovers(alias string) bool {
+	s.sites.mu.Lock()
+	defer s.sites.mu.Unlock()
+	return slices.Contains(s.recoveryHosts()[s.Self].Databases, alias)
 }
 
 // isForgotten reports whether an operator has cleared a host away. Until a primary runs, a short list may be due to a power cut.
@@ -89,13 +127,15 @@ func (s *shared) SiteLayout() disaster.Layout {
 	defer s.sites.mu.Unlock()
 	hosts, view := s.recoveryHosts(), s.sites.view
 	return disaster.Layout{
-		Self: s.Self, DataHosts: slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare), Voters: s.Leases.Arbiter.Voters,
+		Self: s.Self, DataHosts: slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare),
+		Voters: s.Leases.Arbiter.Voters, Seated: s.Leases.Arbiter.Seated(),
 		SiteOf: func(host netip.Addr) string { return cmp.Or(hosts[host].Site, view.SiteOf(host)) },
 	}
 }
 
 // WatchSites exchanges reports with other hosts until ctx is done. Without disaster recovery, it sends nothing.
 func (d *Duties) WatchSites(ctx context.Context) error {
+	var asked time.Time
 	for ctx.Err() == nil {
 		view, layout := d.Catalog.View(), d.SiteLayout()
 		var changed <-chan struct{}
@@ -104,6 +144,12 @@ func (d *Duties) WatchSites(ctx context.Context) error {
 		case len(layout.DataHosts) == 0 && !d.Leases.Arbiter.IsAway():
 			d.Leases.Arbiter.Seat(nil)
 			changed = view.Superseded()
+		case d.isBystander(layout):
+			due = time.After(siteRound)
+			if time.Since(asked) >= idleRound {
+				asked = time.Now()
+				d.askSites(ctx, layout.DataHosts)
+			}
 		case len(d.waitingForSites()) > 0:
 			due = time.After(hurriedRound)
 			d.hearSites(ctx, layout)
@@ -120,34 +166,41 @@ func (d *Duties) WatchSites(ctx context.Context) error {
 	return nil
 }
 
-// hearSites makes one round.
-func (d *Duties) hearSites(ctx context.Context, layout disaster.Layout) {
-	voters := d.Leases.Arbiter
-	if len(d.Leases.Names()) == 0 && !slices.Contains(slices.Concat(voters.Voters, voters.Seated()), d.Self) {
-		return // it neither takes nor stores a lease
-	}
+// isBystander reports whether this host neither takes nor stores a lease.
+func (d *Duties) isBystander(layout disaster.Layout) bool {
+	return len(d.Leases.Names()) == 0 && !slices.Contains(layout.Voters, d.Self) && !slices.Contains(layout.Seated, d.Self)
+}
+
+// askSites returns the reports of some hosts, after this one has learnt their arbiters and their data hosts.
+func (d *Duties) askSites(ctx context.Context, hosts []netip.Addr) map[netip.Addr]disaster.Report {
 	ctx, cancel := context.WithTimeout(ctx, siteRound)
 	defer cancel()
-	began := d.Leases.Now().Boot
-	reports, hasEarlierVoter := map[netip.Addr]disaster.Report{}, false
-	for host, r := range siteRequest.AskAll(ctx, d.Peers, d.hostsToHear(layout), call.Nothing{}) {
-		if r != nil {
-			voters.Learn(r.Seating)
+	reports := map[netip.Addr]disaster.Report{}
+	for host, r := range siteRequest.AskAll(ctx, d.Peers, hosts, call.Nothing{}) {
+		switch {
+		case r == nil:
+			reports[host] = disaster.Report{IsEarlier: true}
+		case !r.Starts:
+			d.Leases.Arbiter.Learn(r.Seating)
+			d.learnRecoveryHosts(r.Hosts)
 			reports[host] = r.Report
-		} else if slices.Contains(layout.Voters, host) {
-			hasEarlierVoter = true // a release that cannot follow the seats
 		}
 	}
+	return reports
+}
+
+// hearSites makes one round.
+func (d *Duties) hearSites(ctx context.Context, before disaster.Layout) {
+	voters, began := d.Leases.Arbiter, d.Leases.Now().Boot
+	reports := d.askSites(ctx, d.hostsToHear(before))
+	layout := d.SiteLayout()
 	d.sites.mu.Lock()
 	d.sites.awaited = d.sites.watch.Hear(began, layout, reports)
 	d.sites.mu.Unlock()
-	switch {
-	case len(layout.DataHosts) == 0: // the key is gone
+	if len(layout.DataHosts) == 0 { // the key is gone
 		voters.Seat(layout.Voters)
-	case hasEarlierVoter && !voters.IsAway():
-		voters.Seat(nil)
-	default:
-		voters.Seat(disaster.Seats(layout, voters.Seated(), voters.IsAway(), reports))
+	} else {
+		voters.Seat(disaster.Seats(layout, voters.IsAway(), reports))
 	}
 	d.wakeForSites()
 }
@@ -155,7 +208,7 @@ func (d *Duties) hearSites(ctx context.Context, layout disaster.Layout) {
 // hostsToHear returns this host, the data hosts, the voters, the candidates for leases, and some hosts that could vote.
 func (d *Duties) hostsToHear(layout disaster.Layout) []netip.Addr {
 	view := d.Catalog.View()
-	hosts := slices.Concat(layout.DataHosts, layout.Voters, d.Leases.Arbiter.Seated(), []netip.Addr{d.Self})
+	hosts := slices.Concat(layout.DataHosts, layout.Voters, layout.Seated, []netip.Addr{d.Self})
 	for e := range view.Entries() {
 		if e.Candidate().Lease != 0 {
 			hosts = append(hosts, e.Owner)
@@ -175,18 +228,17 @@ func (d *Duties) hostsToHear(layout disaster.Layout) []netip.Addr {
 	return slices.Compact(hosts)
 }
 
-// handleSite returns nil while this host may not know the newest arbiter that it has voted for.
+// handleSite returns the report of this host. Nil would stand for an earlier release.
 func (d *Duties) handleSite(context.Context, netip.Addr, call.Nothing) *siteReport {
 	if d.Leases.Arbiter == nil {
-		return nil
+		return &siteReport{Starts: true}
 	}
-	seating, isComplete := d.Leases.Arbiter.Seating()
 	var serving []string
 	hasPrimary := false
 	for name, x := range d.single.List() {
-		if x.siteSubject() != disaster.OtherServices && x.db.runsPrimary() {
+		if subject := x.siteSubject(); subject != disaster.OtherServices && x.db.runsPrimary() {
 			serving, hasPrimary = append(serving, name), true
-		} else if d.Leases.Token(name) != 0 && x.siteSubject() == disaster.OtherServices {
+		} else if d.Leases.Token(name) != 0 && subject == disaster.OtherServices {
 			serving = append(serving, disaster.OtherServices)
 		}
 	}
@@ -196,11 +248,9 @@ func (d *Duties) handleSite(context.Context, netip.Addr, call.Nothing) *siteRepo
 	for _, subject := range serving {
 		d.sites.watch.RuleOut(subject, now)
 	}
-	r := &siteReport{d.sites.watch.Report(now, hasPrimary), seating}
-	if !isComplete && !r.SawPrimary {
-		return nil
-	}
-	return r
+	r := d.sites.watch.Report(now, hasPrimary)
+	seating, isComplete := d.Leases.Arbiter.Seating() // after the ages, so that it is at least as new
+	return &siteReport{Report: r, Seating: seating, Hosts: d.recoveryHosts(), Starts: !isComplete && !r.SawPrimary}
 }
 
 // runsPrimary reports whether the server is the primary. After a crash of the daemon, it is that without a lease for a moment.
@@ -212,7 +262,7 @@ func (db *Database) runsPrimary() bool {
 
 // siteSubject returns what this duty is for a [disaster.Watch].
 func (x *Duty) siteSubject() string {
-	if x.db != nil && x.db.cfg.Sites == catalog.DisasterRecovery {
+	if x.db != nil && (x.db.cfg.Sites == catalog.DisasterRecovery || x.Recovers(x.name)) {
 		return x.name
 	}
 	return disaster.OtherServices
@@ -220,12 +270,13 @@ func (x *Duty) siteSubject() string {
 
 // waitsForSites reports whether another site may have an active host of which the arbiter of this host knows nothing.
 func (x *Duty) waitsForSites() bool {
-	if !x.cfg.Load().Exclusive || x.Leases.Arbiter == nil || !x.SiteLayout().SpansSites() {
+	if !x.cfg.Load().Exclusive || x.Leases.Arbiter == nil {
 		return false
 	}
+	subject := x.siteSubject()
 	x.sites.mu.Lock()
 	defer x.sites.mu.Unlock()
-	return !x.sites.watch.MayTake(x.siteSubject(), x.Leases.Now().Boot)
+	return len(x.recoveryHosts()) > 0 && !x.sites.watch.MayTake(subject, x.Leases.Now().Boot)
 }
 
 // siteObstacle returns why this host takes no lease because of other sites, or "".
@@ -286,6 +337,13 @@ func (d *Duties) RuleOutPromotion(alias string) {
 	d.sites.watch.RuleOut(alias, d.Leases.Now().Boot)
 	d.sites.mu.Unlock()
 	d.wakeForSites()
+}
+
+// HasLatelyServed reports whether a database with disaster recovery has had a primary, see [disaster.Watch.HasLatelyServed].
+func (d *Duties) HasLatelyServed() bool {
+	d.sites.mu.Lock()
+	defer d.sites.mu.Unlock()
+	return d.sites.watch.HasLatelyServed(d.Leases.Now().Boot)
 }
 
 // LostWords returns hosts as promote takes them: the name of a site stands for its data hosts, if these are all among them.

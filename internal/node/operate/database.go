@@ -160,8 +160,9 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 		return c.lossPlan(alias, lost, newest), nil
 	}
 	switch {
-	case c.recoversFromDisaster(alias) && (!gone.works || len(awaited) > 0):
+	case c.recoversFromDisaster(alias) && (!gone.works || len(awaited) > 0 && !c.Duties.HasLatelyServed()):
 		// The lost site may have recovered the arbiter, too. When it returns, the later recovery counts.
+		// Beside the primary of another database, a recovery would only put its lease at risk.
 		err = c.recoverHere(ctx, lost)
 	case !gone.works:
 		err = c.RecoverArbiter(ctx, lost)

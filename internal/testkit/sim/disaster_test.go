@@ -3,12 +3,15 @@ package sim_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"murakumo/internal/cluster/state"
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/disaster"
@@ -24,6 +27,14 @@ type disasterStory struct{ *databaseStory }
 const jobs = "jobs"
 
 func playDisaster(t *testing.T, hostsInAms int, play func(d *disasterStory)) {
+	prepareDisaster(t, hostsInAms, func(d *disasterStory) {
+		d.say("the database runs")
+		play(d)
+	})
+}
+
+// prepareDisaster is playDisaster before any daemon has started.
+func prepareDisaster(t *testing.T, hostsInAms int, play func(d *disasterStory)) {
 	synctest.Test(t, func(t *testing.T) {
 		sites := []string{"fra", "fra", "fra", "ams", "ams"}[:3+hostsInAms]
 		c := sim.NewCluster(t, len(sites)).WithSites(30*time.Millisecond, sites...)
@@ -39,7 +50,6 @@ func playDisaster(t *testing.T, hostsInAms int, play func(d *disasterStory)) {
 		}
 		c.Hosts[2].Edit(func(cfg *config.Config) { cfg.Duties, cfg.Aliases, cfg.HealthChecks = nil, nil, nil })
 		defer d.end()
-		d.say("the database runs")
 		play(d)
 	})
 }
@@ -164,6 +174,42 @@ func TestLostSiteReturnsWithLink(t *testing.T) {
 		d.only("ams", 15*time.Second)
 		d.awaitVoters(4)
 		d.moveBack()
+	})
+}
+
+// TestPromotedHostRestarts: it is the only voter, although no file lists it.
+func TestPromotedHostRestarts(t *testing.T) {
+	needs.Long(t)
+	playDisaster(t, 2, func(d *disasterStory) {
+		d.loseFra()
+		d.say("within 20s 5 follows 4", "wait 5s", "the daemon of 4 restarts", "wait 10s", "within 20s a commit is confirmed")
+		d.awaitJobs()
+	})
+}
+
+// TestPromotedHostLacksKey: the files of the first site are enough.
+func TestPromotedHostLacksKey(t *testing.T) {
+	needs.Long(t)
+	prepareDisaster(t, 1, func(d *disasterStory) {
+		d.say("4 lacks the key sites", "the database runs")
+		d.loseFra()
+		d.powerOn("fra")
+		d.only("ams", 20*time.Second)
+	})
+}
+
+// TestHostHasMissedSecondSite: a host of fra has never heard of ams. It returns before the others, without the link.
+func TestHostHasMissedSecondSite(t *testing.T) {
+	needs.Long(t)
+	playDisaster(t, 1, func(d *disasterStory) {
+		d.loseFra()
+		disk := state.Open(filepath.Join(d.Hosts[1].Disk(), "lib", "murakumo"), d.Hosts[1].Addr, slog.New(slog.DiscardHandler))
+		disk.NoteRecoveryHosts(nil)
+		if err := disk.Flush(time.Minute); err != nil {
+			d.t.Fatal(err)
+		}
+		d.say("2 starts", "wait 5s", "1 starts", "3 starts")
+		d.only("ams", 30*time.Second)
 	})
 }
 
