@@ -70,6 +70,8 @@ func (n *Network) Add(t *testing.T, namespace string) *Site {
 	running.Go(func() { n.deliver(s, queue) })
 	t.Cleanup(func() { s.tun.Close(); running.Wait() })
 	for _, args := range [][]string{
+		// Otherwise a bridge takes the lowest address of its ports. After a new port, hosts would send to a gateway that is gone.
+		{"link", "set", "br0", "address", fmt.Sprintf("02:00:00:00:%02x:fe", s.number)},
 		{"address", "add", s.Gateway() + "/24", "dev", "br0"},
 		{"link", "set", device, "up", "mtu", fmt.Sprint(mtu), "txqueuelen", fmt.Sprint(inFlight)},
 		{"route", "add", "10.0.0.0/8", "dev", device},
