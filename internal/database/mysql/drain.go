@@ -127,7 +127,11 @@ func (rp *replica) classify(ctx context.Context, c *session, failure error) drai
 
 // applyRelayLog stops the receiver, and waits until the replica has applied each whole transaction.
 func (rp *replica) applyRelayLog(ctx context.Context, c *session, r replicaStatus, verdict ackVerdict) error {
-	if err := c.exec(ctx, "STOP REPLICA IO_THREAD"); err != nil {
+	stop := []template{"STOP REPLICA IO_THREAD"}
+	if c.maria { // it first tries to end its connection on the source, which may be dead. 1 s is the least; 0 means no limit
+		stop = append([]template{"SET GLOBAL rpl_semi_sync_slave_kill_conn_timeout = 1"}, stop...)
+	}
+	if err := c.exec(ctx, stop...); err != nil {
 		return err
 	}
 	if err := rp.removeDelay(ctx, c, r); err != nil {
