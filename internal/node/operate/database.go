@@ -130,7 +130,6 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 		return nil, err
 	}
 	before, err := db.Orders().CanPromote(ctx)
-	newest := before.LastCommitAt()
 	self := c.View().Self()
 	switch {
 	case before.Phase == rules.Primary:
@@ -152,7 +151,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 		steps, err := c.moveHere(ctx, alias)
 		return steps, c.failed(ctx, alias, "move the primary to this host", err)
 	}
-	awaited := c.Duties.AwaitedHosts(alias)
+	awaited, newest := c.Duties.AwaitedHosts(alias), newestOfLoss(db.Present())
 	if needed := ascending(slices.Concat(gone.needed(), awaited)); len(except(needed, lost)) > 0 {
 		return nil, control.Errorf(control.Conflict, "%s", c.lossText(alias, needed, len(gone.data) > 0, newest))
 	}

@@ -13,6 +13,7 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/control"
 )
 
@@ -81,6 +82,15 @@ func (c *Commands) responding(ctx context.Context, hosts []netip.Addr) (alive []
 	}
 	asking.Wait()
 	return ascending(alive)
+}
+
+// newestOfLoss returns the latest time that the newest transaction of this host can have, zero if that is unknown.
+// A server that does not tell it needs some seconds to notice that it receives nothing.
+func newestOfLoss(s rules.State) time.Time {
+	if newest := s.LastCommitAt(); !newest.IsZero() || !s.Server.Streaming {
+		return newest
+	}
+	return s.Polls.PolledAt
 }
 
 // ageText says how old the data of this host are.
