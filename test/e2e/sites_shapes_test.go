@@ -49,6 +49,10 @@ func (d *databases) settleSites(t *testing.T, primary *host) {
 // TestZones: the site of the primary loses its power, with a replica beside it. Writes return without a person, and no row is lost.
 func TestZones(t *testing.T) {
 	shapedCluster(t, "zones", []string{"fra", "ams", "par", "fra"}, func(t *testing.T, d *databases) {
+		// The replica in fra may have confirmed the first commits. It counts until the others are known to have them.
+		wait(t, "the cluster can do without fra", time.Minute, func() string {
+			return contains(d.data[1].mrkmctl(t, "why", "fra"), "If it were lost now, db would fail over to")
+		})
 		t.Log(d.data[0].mrkmctl(t, "why", "db"))
 		lost := time.Now()
 		d.powerOffSite(t, "fra")
