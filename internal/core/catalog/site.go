@@ -17,6 +17,16 @@ func ValidSite(site string) error {
 	return nil
 }
 
+// Away is how far back a candidate goes because it is not in the site of the last active node.
+type Away uint8
+
+// The degrees. Their numbers are on the wire.
+const (
+	AtHome      Away = iota // it is in that site, or sites do not count
+	AfterEquals             // it goes after the candidates of that site that have its priority and rank
+	AfterAll                // it goes after all candidates of that site
+)
+
 // Site returns the site of the owner, "" if it has none. A static record never has one: its machine can be anywhere.
 func (r Record) Site() string { return r.extras().site }
 

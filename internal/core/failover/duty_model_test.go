@@ -126,7 +126,7 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 	n.noteMembers(f)
 	at := Situation{
 		Version: n.published.version, Company: n.company(f),
-		Self: n.Owner, ability: ability{Present: true, Healthy: n.Healthy, Priority: n.Priority, Expired: n.expired},
+		Self: n.Owner, Site: n.Site, ability: ability{Present: true, Healthy: n.Healthy, Priority: n.Priority, Expired: n.expired},
 		company: company{Complete: len(n.known) == len(f.nodes)-1, Others: n.known, Probe: n.asked.Probe},
 	}
 	if len(n.known) == 0 && !n.admitted.IsZero() {
@@ -146,7 +146,7 @@ func (n *modelNode) step(f *fleet, ev DutyEvent) {
 				f.moves++
 			}
 			n.Duty, n.Number, n.Activated, n.Acted, n.Released, n.Failed = s.Duty, s.Number, s.Activated, s.Acted, s.Released, s.Failed
-			n.Intends = s.Intends
+			n.Intends, n.Away = s.Intends, s.Away
 			n.Alone, n.barred = s.Alone, s.Barred && (n.frozen || !n.admitted.IsZero())
 			f.send(n)
 		case HoldVIPs:
@@ -324,6 +324,7 @@ func TestDutyLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Relief: rapid.Bool().Draw(t, "relief")})
 		f.rule.TakesBack, f.rule.RunsPrograms = rapid.Bool().Draw(t, "takes back"), rapid.Bool().Draw(t, "programs")
+		f.place(t, "", "fra", "fra", "ams", "ams")
 		node := rapid.IntRange(0, len(f.nodes)-1)
 		for range rapid.IntRange(1, 12).Draw(t, "faults") {
 			f.run(time.Duration(rapid.IntRange(0, 600).Draw(t, "pause")) * tick)
@@ -456,6 +457,7 @@ func TestDutyHandsOverInOrder(t *testing.T) {
 		f := newFleet(t, rapid.Uint64().Draw(t, "seed"), rapid.IntRange(2, 4).Draw(t, "nodes"), DutyRule{TakeoverAfter: 3 * time.Second, ActivateTimeout: 8 * time.Second, Preempt: 2 * time.Second})
 		f.rule.Service = rapid.Bool().Draw(t, "service")
 		f.rule.TakesBack, f.rule.RunsPrograms = true, f.rule.Service
+		f.place(t, "", "fra", "fra", "ams", "ams")
 		f.run(10 * time.Second)
 		for range rapid.IntRange(1, 12).Draw(t, "changes") {
 			n := f.nodes[rapid.IntRange(0, len(f.nodes)-1).Draw(t, "node")]

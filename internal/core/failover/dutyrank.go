@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 )
 
@@ -71,7 +72,8 @@ func (d *dutyStep) preemptOf(c Candidate) time.Duration {
 // couldPreempt reports whether a candidate is better than this node, and could follow it.
 func (d *dutyStep) couldPreempt(c Candidate) bool {
 	wants := d.at.Rank == 0 || c.Preempt > 0
-	return wants && !c.Differs && d.couldFollow(c) && c.chance() == good && c.compareMerit(d.self()) < 0
+	goesFirst := c.Away != catalog.AfterAll // otherwise this node would take the duty back
+	return wants && goesFirst && !c.Differs && d.couldFollow(c) && c.chance() == good && c.compareMerit(d.self()) < 0
 }
 
 // preemption returns why this node gives the duty to a better one.

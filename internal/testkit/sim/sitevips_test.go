@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/balance"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
@@ -110,5 +111,48 @@ func TestAddressOfEachSite(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		blockAt(c, fra, sim.Dropped)
 		c.Within(time.Minute, "only far standbys see that clients fail, and one takes over", held(c, ams))
+	})
+}
+
+// betterInAms makes the hosts of ams secondaries.
+func betterInAms(cfg *config.Config) {
+	if cfg.Site == "ams" {
+		cfg.Aliases = slices.Clone(cfg.Aliases)
+		cfg.Aliases[0].Priority = catalog.Secondary
+	}
+}
+
+// TestTakeoverStaysInTheSite: a backup beside the active host goes before a far secondary, but not before an operator's choice.
+func TestTakeoverStaysInTheSite(t *testing.T) {
+	inSites(t, []string{"fra", "ams", "ams", "fra"}, betterInAms, func(t *testing.T, c *sim.Cluster) {
+		master, ams, amsToo, fra := c.Hosts[0], c.Hosts[1], c.Hosts[2], c.Hosts[3]
+		wantWords(t, statusText(t, ams), "server-01 to server-04")
+		master.Kill()
+		c.Within(5*time.Second, "the address stays in fra", held(c, fra))
+		master.Start()
+		time.Sleep(20 * time.Second)
+
+		obeys(t, fra, control.Order{Action: control.Move, Alias: sim.Service, To: "server-03"})
+		time.Sleep(time.Second)
+		c.Holds(time.Minute, "the service is where the operator wants it", held(c, amsToo))
+		obeys(t, amsToo, control.Order{Action: control.Drain})
+		c.Within(time.Second, "now it stays in ams, although the master is ready", held(c, ams))
+		ams.Kill()
+		c.Within(5*time.Second, "it leaves a site in which no host can take over", held(c, master))
+	})
+}
+
+// TestPreemptGoesBeforeTheSite: the service moves once, to the host that would get it anyway.
+func TestPreemptGoesBeforeTheSite(t *testing.T) {
+	edit := func(cfg *config.Config) {
+		betterInAms(cfg)
+		cfg.Duties[0].Preempt = 10 * time.Second
+	}
+	inSites(t, []string{"fra", "ams", "ams", "fra"}, edit, func(t *testing.T, c *sim.Cluster) {
+		c.Hosts[0].Kill()
+		c.Within(5*time.Second, "the secondary takes over", held(c, c.Hosts[1]))
+		c.Holds(time.Minute, "it stays", held(c, c.Hosts[1]))
+		c.Hosts[0].Start()
+		c.Within(30*time.Second, "the master gets it back", held(c, c.Hosts[0]))
 	})
 }
