@@ -32,6 +32,7 @@ alias:
     priority: master              # starts as the active one; then secondary, then backup
     vip: 10.0.0.100/24            # no script needed; DNS answers this address
     # with sites, it can be {fra: 10.0.0.100/24, ams: 10.1.0.100/24}: the active host holds that of its own
+#    active-per: cluster           # site: each site has its own active host
     # in a cloud, ARP moves nothing: aws, hetzner, or a program that knows another cloud
 #    cloud: /usr/local/sbin/move-address
     # routes and rules that come and go with the virtual IP, as for `ip route` and `ip rule`

@@ -74,6 +74,8 @@ type Duty struct {
 	FollowDuty bool
 	// Follows reports that another tool chooses the active node, and that the check shows its choice.
 	Follows bool
+	// PerSite reports that each site has its own active node.
+	PerSite bool
 	// Exclusive promises that two nodes are never active at once. It needs an Arbiter.
 	Exclusive bool
 	// Database is what the active node is the primary of; nil: nothing.
@@ -176,6 +178,8 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"Another node takes over when the active one has been silent for this long. With `exclusive`, the `lease` counts if it is shorter."},
 	{"exclusive", of(func(a *aliasEntry) *bool { return &a.duty.Exclusive }, boolean).protects().unless(func(a *aliasEntry) bool { return !a.duty.Exclusive }), "false", AtStart, Equal,
 		"Two nodes are never active at once, also in a partition. It needs `arbiter`."},
+	{"active-per", of(func(a *aliasEntry) *bool { return &a.duty.PerSite }, choice([]string{"site", "cluster"}, true, false)).unless(func(a *aliasEntry) bool { return !a.duty.PerSite }), "cluster", AtReload, Equal,
+		"With `site`, each site has its own active node, and DNS answers that of the own site first ([more](../services/sites.md#active-in-each-site)). Not with `exclusive`, a database or `follow`."},
 	{"dns", of(func(a *aliasEntry) *bool { return &a.duty.FollowDuty }, choice([]string{"active", "healthy"}, true, false)).unless((*aliasEntry).hasNoDuty).comparedAs((*aliasEntry).unusualDNS), "", AtReload, Equal,
 		"Which nodes DNS answers and proxies connect to: only the `active` one, after its `on-activate` succeeded, or each `healthy` one. The default is `active` with `vip` or `units`, otherwise `healthy`."},
 	{"may-differ", of(func(a *aliasEntry) *[]string { return &a.mayDiffer }, exemptKeys), "", AtReload, Own,
@@ -220,7 +224,7 @@ func (a *aliasEntry) hasNoDuty() bool { return a.duty.Name == "" }
 
 // unusualDNS returns the key dns, unless that follows from other keys.
 func (a *aliasEntry) unusualDNS() string {
-	byDefault := len(a.duty.VIPs) > 0 || len(a.duty.Units) > 0 || a.duty.Exclusive || a.duty.Follows
+	byDefault := len(a.duty.VIPs) > 0 || len(a.duty.Units) > 0 || a.duty.Exclusive || a.duty.Follows || a.duty.PerSite
 	switch {
 	case a.duty.FollowDuty == byDefault:
 		return ""
@@ -256,6 +260,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	}
 	c.addExemptions(e)
 	l.readFollow(given, e)
+	l.readPerSite(given, &e.duty)
 	e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
 	readUnitRule(has, e)
 	if !has("move-when-unreached") {

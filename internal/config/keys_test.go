@@ -156,6 +156,7 @@ var keyCases = map[string]struct {
 	"alias.preempt":        {"1m", "Duties[0].Preempt = 1m0s", "0", "1…86400", "always"},
 	"alias.takeover-after": {"0.2", "Duties[0].TakeoverAfter = 200ms", "0.19", "0.2…300", "soon"},
 	"alias.scripts":        {"keepalived", "Duties[0].KeepalivedScripts = true", "", "", "patroni"},
+	"alias.active-per":     {"site", "Duties[0].PerSite = true", "host", "site", "[a]"},
 	"alias.exclusive":      {"true", "Duties[0].Exclusive = true", "", "", "maybe"},
 	"alias.units":          {"[srv.mount, nfs-server]", `Duties[0].Units[1] = "nfs-server"`, "nfs.target", "only groups other units", "{a: b}"},
 	"alias.devices":        {"[/dev/sdb, /dev/drbd0]", `Duties[0].Devices[1] = "/dev/drbd0"`, "/srv", "the path of a block device", "{a: b}"},
@@ -195,6 +196,9 @@ func fileWith(key, value string) string {
 			entry += ", vip: 10.0.0.100/24"
 		}
 		sets["alias"] = fmt.Sprintf("[%s, %s: %s}]", entry, inner, value)
+		if inner == "active-per" {
+			sets["site"] = "fra"
+		}
 		if inner == "exclusive" || inner == "fence" {
 			sets["arbiter"] = "{voters: [10.0.0.1, 10.0.0.2, 10.0.0.3]}"
 		}

@@ -10,7 +10,7 @@ import (
 // This file has the exceptions from the comparison of hosts.
 
 // neverExempt are the keys without which the hosts of a service cannot work together.
-var neverExempt = slices.Concat([]string{"name", "exclusive", "fence", "key", "auth-key", "proxy.listen", "proxy.network"}, DatabaseKinds)
+var neverExempt = slices.Concat([]string{"name", "exclusive", "fence", "active-per", "key", "auth-key", "proxy.listen", "proxy.network"}, DatabaseKinds)
 
 // exemptKeys is the form of may-differ in an alias.
 var exemptKeys = listing("names of keys", "names of keys, such as check", func(_ *loader, text string) (string, error) {

@@ -51,6 +51,12 @@ func TestMistakesWithSites(t *testing.T) {
 	for _, tt := range []struct{ site, keys, want string }{
 		{"", "vip: " + bothSites, ":20: alias.vip: has an address for each site, and this host is in none"},
 		{"par", "vip: " + bothSites, ":20: alias.vip: has no address for par, the site of this host, only for ams, fra"},
+		{"", "active-per: site", "alias.active-per: needs the site of this host"},
+		{"fra", "active-per: site, exclusive: true", "exclusive promises one active host in the whole cluster"},
+		{"fra", "active-per: site, postgres: {data: /srv/db}", "a database has one primary in the whole cluster"},
+		{"fra", "active-per: site, follow: tcp_check 80", "the other tool chooses one host"},
+		{"fra", "active-per: site, dns: healthy", "DNS answers the active host of each site"},
+		{"fra", "active-per: site, may-differ: active-per", "cannot differ in active-per"},
 		{"fra", "vip: {}", "has no site"},
 		{"fra", "vip: {fra: null}", "alias.vip.fra: has no address"},
 		{"fra", "vip: {fra: []}", "alias.vip.fra: "},

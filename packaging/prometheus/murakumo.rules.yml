@@ -48,7 +48,9 @@ groups:
           description: "Run on any node: mrkmctl why {{ $labels.alias }}"
       # Remove aliases from it that have several masters on purpose (activity-check).
       - alert: MurakumoSeveralActiveNodes
-        expr: sum by (cluster, alias) (murakumo_alias_active) > 1
+        expr: |
+          sum by (cluster, alias) (murakumo_alias_active unless ignoring (for_site) murakumo_alias_active_for_site) > 1
+          or sum by (cluster, alias, for_site) (murakumo_alias_active_for_site) > 1
         for: 30s
         labels: {severity: critical}
         annotations:

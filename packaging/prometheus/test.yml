@@ -123,6 +123,24 @@ tests:
             exp_annotations:
               summary: web is active on 2 nodes at once
               description: "They probably cannot reach each other. Run on any node: mrkmctl why web"
+  # With active-per: site, only two active nodes of one site are wrong.
+  - interval: 15s
+    input_series:
+      - {series: 'murakumo_alias_active{alias="web",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_alias_active{alias="web",instance="b"}', values: "1x60"}
+      - {series: 'murakumo_alias_active{alias="web",instance="c"}', values: "0x8 1x50"}
+      - {series: 'murakumo_alias_active_for_site{alias="web",for_site="fra",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_alias_active_for_site{alias="web",for_site="ams",instance="b"}', values: "1x60"}
+      - {series: 'murakumo_alias_active_for_site{alias="web",for_site="ams",instance="c"}', values: "0x8 1x50"}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: MurakumoSeveralActiveNodes}
+      - eval_time: 4m
+        alertname: MurakumoSeveralActiveNodes
+        exp_alerts:
+          - exp_labels: {alias: web, for_site: ams, severity: critical}
+            exp_annotations:
+              summary: web is active on 2 nodes at once
+              description: "They probably cannot reach each other. Run on any node: mrkmctl why web"
   # A problem is left to its own alert only while that alert has noticed it.
   - interval: 15s
     input_series:

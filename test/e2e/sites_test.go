@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -127,4 +128,76 @@ func TestReadsNearFirst(t *testing.T) {
 	reads(one, three)
 	d.bootSite(t, "ams")
 	reads(two, two)
+}
+
+// TestAddressInEachSite: two routed sites have a virtual IP each. First one host is active for both, then one in each.
+// A client in each site asks its own DNS server for the name, and connects to the answer.
+func TestAddressInEachSite(t *testing.T) {
+	parallel(t)
+	const listener = "127.0.0.1:8081"
+	l := newLab(t)
+	l.place(t, "fra", "ams", "ams", "fra")
+	file := fmt.Sprintf(`alias:
+  - name: web
+    vip: {fra: 10.0.0.100/24, ams: 10.1.0.100/24}
+    check: tcp_check %s
+    client-check: tcp_check %[1]s
+    interval: 0.5
+proxy: {front: {listen: "%s", to: "web:%[1]s"}}`, vipPort, listener)
+	all := l.configureExclusiveHosts(t, []int{1, 2, 3}, file, file, file, file)
+	one, two, three, four := all[0], all[1], all[2], all[3]
+	for _, h := range all {
+		h.startWeb(t)
+		h.startDaemon(t)
+	}
+	gets := func(client, want *host) {
+		t.Helper()
+		wait(t, "a client on "+client.name+" gets "+want.name, settle, func() string {
+			a, err := dig(client.ns, "127.0.0.1", "web")
+			if err != nil {
+				return err.Error()
+			}
+			address := vipBeside(want.addr)
+			if wrong := a.want("NOERROR", "web. A "+address); wrong != "" {
+				return wrong
+			}
+			for _, at := range []string{address + ":" + vipPort, listener} {
+				if got := askWithin(t.Context(), client.ns, at, "web on ", 5*time.Second); got != want.name {
+					return fmt.Sprintf("%q answers at %s", got, at)
+				}
+			}
+			return ""
+		})
+	}
+	gets(three, one)
+	t.Log(three.says(t, "web works … 10.0.0.100 +1 … server-01 … to server-04", "status"))
+	one.db.kill()
+	gets(three, four)
+	t.Log(four.says(t, "server-02 is active", "move", "web", "server-02"))
+	gets(one, two)
+	one.startWeb(t)
+
+	for _, h := range []*host{one, three, four, two} {
+		h.edit(t, "    interval: 0.5", "    interval: 0.5\n    active-per: site")
+		must(t, h.daemon.cmd.Process.Signal(syscall.SIGHUP))
+	}
+	three.says(t, "Site ams: … Site fra: web has been active", "why", "web")
+	wait(t, "a host of ams moves web within fra", settle, func() string {
+		three.mrkmctl(t, "move", "web", "server-01") // its check may not have passed again yet
+		return lacks(three.mrkmctl(t, "why", "web"), "Site fra: web has been active on server-01")
+	})
+	gets(four, one)
+	gets(three, two)
+	t.Log(three.says(t, "web works … server-01, server-02", "status"))
+	t.Log(three.says(t, "Site ams: … Site fra:", "why", "web"))
+	t.Log(three.says(t, "web would stay up", "why", "fra"))
+
+	two.db.kill()
+	gets(two, three)
+	three.db.kill()
+	gets(two, one)
+	two.startWeb(t)
+	gets(three, two)
+	l.site("fra").powerOff(t)
+	gets(three, two)
 }

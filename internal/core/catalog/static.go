@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 )
@@ -11,7 +12,7 @@ import (
 // Strays are left out.
 //
 // Of the nodes that publish that they are active for an alias with one active node, only the
-// [Name.ActiveNode] counts. The others are silent or about to release the duty.
+// [Name.ActiveNode] counts. The others are silent or about to release the duty. With an active node in each site, see rivals.go.
 //
 // All static records of one address become one entry with their lowest TTL. It is Active if
 // one of them is, unless an owner's check of the address failed. So one check anywhere in
@@ -65,6 +66,9 @@ func (g *nameGroup) answersOf() *[]Entry {
 // answersFrom is answersOf for entries without strays.
 func answersFrom(entries []Entry) *[]Entry {
 	answers := staticAnswers(entries)
+	if slices.ContainsFunc(entries, isPerSite) && !slices.ContainsFunc(entries, func(e Entry) bool { return e.Priority == Origin }) {
+		return answersPerSite(*cmp.Or(answers, &entries))
+	}
 	active, ok := activeNode(entries)
 	if !ok || len(entries) == 1 {
 		return answers
@@ -156,7 +160,7 @@ func (v *View) Active(e Entry) bool {
 		return e.Active
 	}
 	for _, a := range *g.answers {
-		if a.Addr == e.Addr && a.Priority == e.Priority && a.Active {
+		if a.Addr == e.Addr && (a.Priority == e.Priority || isPerSite(a)) && a.Active {
 			return e.Static || e.Active
 		}
 	}

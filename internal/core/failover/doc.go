@@ -35,6 +35,8 @@
 // of the active node needs a timeout. The others see each step by the three numbers of a record:
 // its last transition, the last one to active, and the last one whose hook has ended.
 //
+// A node sees only its rivals: see catalog.View.Rivals. Among them, the site of the last active node goes first (dutysite.go).
+//
 // # Round trips
 //
 // Three rules say who has the duty if the network is not sound:

@@ -17,7 +17,7 @@ const Nearest = 8
 // A far node asks only one candidate, behind, which comes before it. So it notices that it has a network, and two hosts with
 // one address are found, because a third one hears both.
 func Near(v *catalog.View, name string, nearest int) (near []catalog.Owner, behind catalog.Owner) {
-	n := v.Name(name)
+	n := v.Rivals(name)
 	alive, dead := inOrder(candidates(v, n.Entries(), true)), inOrder(candidates(v, n.Hidden(), false))
 	// While this node removes the alias, it may not be there.
 	if own := slices.Index(alive, v.Self()); own >= nearest {

@@ -73,6 +73,22 @@ func (o Outlook) Next() (Candidate, bool) {
 
 // Without returns what becomes of the service if these hosts go now.
 func (s Service) Without(lost ...netip.Addr) Outlook {
+	o := s.without(lost)
+	if len(s.Sites()) < 2 || o.Outcome != Continues {
+		return o
+	}
+	losesDuty := func(c Candidate) bool { return c.HasDuty() && slices.Contains(lost, c.Address) }
+	for _, c := range s.Select(losesDuty) { // other sites matter only if its own has no successor
+		if there := s.RivalsOf(c.Address).without(lost); there.Outcome == Takeover {
+			return there
+		}
+	}
+	o.Successors = nil
+	return o
+}
+
+// without is Without as if all hosts were rivals.
+func (s Service) without(lost []netip.Addr) Outlook {
 	isLeft := func(c Candidate) bool { return !slices.Contains(lost, c.Address) }
 	rest := s.Select(isLeft)
 	o := Outlook{Successors: s.successors(rest), ActiveStays: slices.ContainsFunc(rest, Candidate.HasDuty)}
@@ -162,8 +178,14 @@ func (s Service) AwaitsReplica(c Candidate) bool {
 }
 
 // Failover returns what becomes of the service if its active host dies now. Without an active
-// host, it returns who takes over now.
+// host, it returns who takes over now. Of active hosts in several sites, it takes that of the own site.
 func (s Service) Failover() Outlook {
+	isOwnPerSite := func(c Candidate) bool { return c.Own && c.PerSite }
+	for _, own := range s.Select(isOwnPerSite) {
+		if active := s.RivalsOf(own.Address).Select(Candidate.HasDuty); len(active) > 0 {
+			return s.Without(active[0].Address)
+		}
+	}
 	if active := s.Select(Candidate.HasDuty); len(active) > 0 {
 		return s.Without(active[0].Address)
 	}

@@ -116,8 +116,13 @@ func Services(v *catalog.View, contacts Contacts) (all []Service) {
 	return all
 }
 
-// ServiceOf returns one service. An unknown name, and the name of a host, have no candidates.
+// ServiceOf returns one service with the own host and its rivals; see [Service.RivalsOf].
 func ServiceOf(v *catalog.View, name string, contacts Contacts) Service {
+	return InAllSites(v, name, contacts).RivalsOf(v.Self())
+}
+
+// InAllSites returns one service with all its hosts. An unknown name, and the name of a host, have no candidates.
+func InAllSites(v *catalog.View, name string, contacts Contacts) Service {
 	s := serviceOf(v, v.Name(name), func(a netip.Addr) Host { return HostOf(v, a, contacts) })
 	s.Name = name
 	return s
@@ -167,8 +172,11 @@ func candidateOf(h Host, e catalog.Entry) Candidate {
 // isReplaced reports whether a host publishes that it is active, while clients go to one that took over later.
 // DNS leads them there until gossip finds that one dead. A virtual IP leads them to the host that is left.
 func isReplaced(c Candidate, name *catalog.Name, hostOf func(netip.Addr) Host) bool {
-	last, found := name.ActiveNode()
-	if c.Form != Single || c.Role != Active || !found || last == c.Address {
+	if c.Form != Single || c.Role != Active {
+		return false
+	}
+	last, found := name.In(c.ActiveIn()).ActiveNode()
+	if !found || last == c.Address {
 		return false
 	}
 	isLeftAlone := c.IsAlive() && hostOf(last).IsSilent()
@@ -253,7 +261,7 @@ func (s Service) HasDuty() bool {
 // IsLastActive reports whether a host is active by its record, and no other one has taken over since. The record of a dead host stays.
 func (s Service) IsLastActive(c Candidate) bool {
 	isLater := func(other Candidate) bool { return c.Form == Single && other.Activation > c.Activation }
-	return c.Role == Active && !slices.ContainsFunc(s.Candidates, isLater)
+	return c.Role == Active && !slices.ContainsFunc(s.in(c.ActiveIn()).Candidates, isLater)
 }
 
 // HasFailedBefore reports whether the service has failed on the other host that took it over last.

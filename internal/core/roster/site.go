@@ -1,5 +1,12 @@
 package roster
 
+import (
+	"net/netip"
+	"slices"
+
+	"murakumo/internal/core/catalog"
+)
+
 // NeedsSite reports whether the voters outside of a site are too few, even if all of them vote.
 func (q Quorum) NeedsSite(site string) bool {
 	outside := 0
@@ -14,4 +21,49 @@ func (q Quorum) NeedsSite(site string) bool {
 // IsFarFrom reports whether two hosts are known to be in different sites.
 func (h Host) IsFarFrom(other Host) bool {
 	return h.Site != "" && other.Site != "" && h.Site != other.Site
+}
+
+// ActiveIn returns the site for which the host would be active, "" for the whole cluster.
+func (c Candidate) ActiveIn() string {
+	if c.PerSite {
+		return c.Site
+	}
+	return ""
+}
+
+// in returns the service without the hosts that would be active only for other sites.
+func (s Service) in(site string) Service {
+	if site != "" {
+		s.Candidates = s.Select(func(c Candidate) bool { return catalog.AreRivals(site, c.ActiveIn()) })
+	}
+	return s
+}
+
+// RivalsOf returns the service with a host and those that may not be active beside it. These are all, unless the service is
+// active once in each site.
+func (s Service) RivalsOf(host netip.Addr) Service {
+	c, _ := s.Candidate(host)
+	return s.in(c.ActiveIn())
+}
+
+// Sites returns those in each of which the service has its own active host, sorted. Most services have none.
+func (s Service) Sites() (all []string) {
+	for _, c := range s.Candidates {
+		if site := c.ActiveIn(); site != "" && !slices.Contains(all, site) {
+			all = append(all, site)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// Parts returns the service once for each of its [Service.Sites], with the rivals there. Without any, it is its only part.
+func (s Service) Parts() (all []Service) {
+	for _, site := range s.Sites() {
+		all = append(all, s.in(site))
+	}
+	if all == nil {
+		return []Service{s}
+	}
+	return all
 }

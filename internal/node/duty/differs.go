@@ -29,9 +29,9 @@ func Differences(v *catalog.View, alias string, one, other catalog.Owner) []defi
 // differsFromActive reports whether this host differs from the active one. During a takeover, that is the last active one.
 func (x *Duty) differsFromActive(v *catalog.View) bool {
 	hasDuty := func(e catalog.Entry) bool { return e.Duty == catalog.DutyActive }
-	if slices.ContainsFunc(v.Name(x.name).Of(x.Self), hasDuty) || x.cfg.Load().Follows {
+	if slices.ContainsFunc(v.Rivals(x.name).Of(x.Self), hasDuty) || x.cfg.Load().Follows {
 		x.activeDefinition.Store("")
-	} else if active, found := v.Name(x.name).ActiveNode(); found {
+	} else if active, found := v.Rivals(x.name).ActiveNode(); found {
 		x.activeDefinition.Store(briefOf(v, x.name, active))
 	}
 	theirs, _ := x.activeDefinition.Load().(string)
@@ -42,7 +42,7 @@ func (x *Duty) differsFromActive(v *catalog.View) bool {
 // hasReadyRival reports whether another standby is ready, and does not go last. Only then is a host that differs unready.
 // While files change host by host, all standbys differ, and the active host still has to be drained.
 func (x *Duty) hasReadyRival(v *catalog.View) bool {
-	return slices.ContainsFunc(v.Name(x.name).Entries(), func(e catalog.Entry) bool {
+	return slices.ContainsFunc(v.Rivals(x.name).Entries(), func(e catalog.Entry) bool {
 		c := e.Candidate()
 		member, _ := v.Member(e.Owner)
 		isStandby := e.Owner != x.Self && member.Status == catalog.Alive && e.Duty != catalog.DutyActive

@@ -166,7 +166,7 @@ func Probes(view func() *catalog.View, cfg func() *config.Config) func(config.He
 			if h.Script == nil {
 				return check.Command(h.Command, env...)(ctx)
 			}
-			if isFirstStart(view().Name(h.Name)) {
+			if isFirstStart(view().Rivals(h.Name)) {
 				ctx = check.FirstStart(ctx)
 			}
 			d := cfg().Duty(h.Name)

@@ -127,6 +127,9 @@ func (c collector) collectAliases(s sender, a doctor.Assessment) {
 			continue
 		}
 		s.flag(active, r.Duty == catalog.DutyActive, r.Name)
+		if site := r.ActiveIn(); site != "" {
+			s.flag(forSite, r.Duty == catalog.DutyActive, r.Name, site)
+		}
 		s.flag(hookBad, r.Candidate().HookFailed(), r.Name)
 		on, ready := nodesOf(services[r.Name])
 		s.gauge(actives, float64(on), r.Name)

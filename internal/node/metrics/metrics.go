@@ -185,6 +185,7 @@ var (
 
 	healthy = metric("alias_healthy", "Whether the service behind an alias works on this node; with follow, on any node.", "alias")
 	active  = metric("alias_active", "Whether this node is active for an alias.", "alias")
+	forSite = metric("alias_active_for_site", "Whether this node is active for its site, with active-per: site.", "alias", "for_site")
 	hookBad = metric("alias_hook_failed", "Whether on-activate failed lately on this node, so that others are preferred.", "alias")
 	actives = metric("alias_active_nodes", "Nodes that are active for an alias, in the table of this node.", "alias")
 	standby = metric("alias_standby_nodes", "Nodes that are ready to take over an alias, as far as this node knows.", "alias")

@@ -27,7 +27,7 @@ func (n drainedNode) Assess(ctx context.Context) doctor.Assessment {
 
 // withEverySeries returns metrics that have a series of each name. Only a series shows the type.
 func withEverySeries(t *testing.T) *Metrics {
-	mysql := alias("mysql").WithCandidate(catalog.Candidate{Single: true, Healthy: true})
+	mysql := alias("mysql").WithCandidate(catalog.Candidate{Single: true, Healthy: true, PerSite: true}).WithSite("fra")
 	mysql.Duty = catalog.DutyInactive
 	n := newFakeNode(t, mysql)
 	n.problems = []problem.Problem{problem.DiskFull.With(problem.Space{Directory: "/a"}).Because(problem.Faults{{Code: "data-disk-full"}})}

@@ -37,10 +37,10 @@ func definitions(cfg *config.Config, most int) map[string]definition.Definition 
 // refuseDiffering returns why an operator's move needs --force: its target differs from the active host.
 // Other mistakes are left to the move.
 func (c *Commands) refuseDiffering(o control.Order) error {
-	s := c.service(o.Alias)
+	host, _ := c.member(o.To)
+	s := c.serviceAt(o.Alias, host)
 	target, _ := s.Standby()
 	if o.To != "" {
-		host, _ := c.member(o.To)
 		target, _ = s.Candidate(host)
 	}
 	active := s.Select(roster.Candidate.HasDuty)

@@ -24,7 +24,7 @@ func (c *Commands) waiveDemotion(ctx context.Context, s roster.Service, target c
 	}
 	c.waive(ctx, target, waiveArgs{Alias: s.Name, Seconds: lasts.Seconds(), Demoted: n.Demoted})
 	c.awaitView(ctx, callTimeout, func(v *catalog.View) bool {
-		now, _ := roster.ServiceOf(v, s.Name, nil).Candidate(target)
+		now, _ := roster.InAllSites(v, s.Name, nil).Candidate(target)
 		return now.Demoted == 0
 	})
 	return func() { c.waive(context.WithoutCancel(ctx), target, waiveArgs{Alias: s.Name, Demoted: n.Demoted}) }

@@ -29,11 +29,12 @@ func (c *Commands) moveFor(ctx context.Context, o control.Order, user string, be
 		return nil, err
 	}
 	limit := cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime)
-	if named, err := c.member(o.To); err == nil && !o.DryRun {
+	named, err := c.member(o.To)
+	if err == nil && !o.DryRun {
 		defer c.admitRemote(ctx, c.service(o.Alias), named, limit+moveTime)()
 	}
 	found := c.recheck(ctx, o.Alias)
-	s := c.service(o.Alias)
+	s := c.serviceAt(o.Alias, named)
 	if o.DryRun {
 		s = c.asIfAdmitted(ctx, s, o.To)
 	}
@@ -85,7 +86,7 @@ func (c *Commands) moveFor(ctx context.Context, o control.Order, user string, be
 	if err != nil {
 		return nil, err
 	}
-	s = c.service(o.Alias) // that can have taken minutes
+	s = c.serviceAt(o.Alias, target) // that can have taken minutes
 	if still, _, err := c.moveEnds(ctx, s, target.String(), found, false); err != nil {
 		return nil, err
 	} else if n, _ := s.Candidate(target); n.Demoted != 0 {
@@ -168,7 +169,7 @@ func heldForMove(alias, user string, target catalog.Owner) holdArgs {
 // before is the service as it was without the holds.
 func (c *Commands) endMove(ctx context.Context, before roster.Service, target catalog.Owner, hosts []roster.Host) {
 	r := holdArgs{Alias: before.Name, End: true, Hold: state.Hold{Kind: cause.MoveOrder}}
-	ctx, s := context.WithoutCancel(ctx), c.service(before.Name)
+	ctx, s := context.WithoutCancel(ctx), c.serviceAt(before.Name, target)
 	if n, _ := s.Candidate(target); n.HasDuty() {
 		r.Target, r.Version = target, versionOf(c.View(), target)
 	} else if !s.IsExclusive() {
@@ -185,7 +186,7 @@ const turnLimit, allTurnsLimit = 300 * time.Millisecond, time.Second
 // held back, and without a lease each of them would take the duty.
 func (c *Commands) endInTurn(ctx context.Context, s roster.Service, hosts []roster.Host, r holdArgs) {
 	isTaken := func(v *catalog.View) bool {
-		return slices.ContainsFunc(roster.ServiceOf(v, s.Name, nil).Candidates, roster.Candidate.HasDuty)
+		return slices.ContainsFunc(roster.InAllSites(v, s.Name, nil).RivalsOf(hosts[0].Address).Candidates, roster.Candidate.HasDuty)
 	}
 	place := func(h roster.Host) int {
 		n, _ := s.Candidate(h.Address)
@@ -247,6 +248,9 @@ func (c *Commands) moveEnds(
 		return refuse("%s follows the primary of another tool, and is of no use on a replica: switch over with that tool", s.Name)
 	}
 	active := s.Select(roster.Candidate.HasDuty)
+	if len(s.Sites()) > 1 {
+		return refuse("%s is active in each site, so name one of its hosts in the site that you mean: mrkmctl move %s HOST", s.Name, shell.Word(s.Name))
+	}
 	if len(active) != 1 {
 		return refuse("%s is active on %d hosts now; mrkmctl why %s", s.Name, len(active), shell.Word(s.Name))
 	}
@@ -280,7 +284,7 @@ func (c *Commands) moveEnds(
 // awaitReady waits for a while until a host can take over an alias.
 func (c *Commands) awaitReady(ctx context.Context, alias string, host catalog.Owner, limit time.Duration) {
 	c.awaitView(ctx, limit, func(v *catalog.View) bool {
-		n, _ := roster.ServiceOf(v, alias, nil).Candidate(host)
+		n, _ := roster.InAllSites(v, alias, nil).Candidate(host)
 		return n.Readiness == roster.Ready
 	})
 }

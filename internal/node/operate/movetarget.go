@@ -32,7 +32,7 @@ func (c *Commands) whyLost(ctx context.Context, w *targetWatch) string {
 	if !wake.IsClosed(c.Gossip.Complete()) { // after a restart, the table may still lack the target
 		return ""
 	}
-	s := c.service(w.alias)
+	s := c.serviceAt(w.alias, w.target)
 	target, _ := s.Candidate(w.target)
 	hasTime := slices.ContainsFunc(s.Candidates, func(host roster.Candidate) bool {
 		return host.Address != w.target && host.IsAlive() && host.Role == roster.Stopping

@@ -138,6 +138,16 @@ func (c *Commands) label(owner catalog.Owner) string {
 // service returns an alias as the table shows it.
 func (c *Commands) service(name string) roster.Service { return roster.ServiceOf(c.View(), name, nil) }
 
+// inAllSites is service with the hosts that are active for other sites.
+func (c *Commands) inAllSites(name string) roster.Service {
+	return roster.InAllSites(c.View(), name, nil)
+}
+
+// serviceAt returns a service with the rivals of a host, or of this one if the address is invalid.
+func (c *Commands) serviceAt(name string, host catalog.Owner) roster.Service {
+	return c.inAllSites(name).RivalsOf(cmp.Or(host, c.View().Self()))
+}
+
 // isActive reports whether a host is alive and active.
 func isActive(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Active }
 

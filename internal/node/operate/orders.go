@@ -391,7 +391,7 @@ func (c *Commands) confirm(ctx context.Context, name string, wanted catalog.Owne
 	for {
 		view := c.View()
 		idle := !wanted.IsValid() && time.Since(changing) >= idleTime // the others may not respond
-		for _, n := range roster.ServiceOf(view, name, nil).Candidates {
+		for _, n := range c.serviceAt(name, wanted).Candidates {
 			switch {
 			case !n.IsAlive():
 			case idle && n.Role == roster.Active && n.Own:
@@ -439,7 +439,7 @@ func (c *Commands) notMovedYet(name string) control.Step {
 func (c *Commands) freeze(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
 	nodes := roster.Hosts(c.View(), nil)
 	if o.Alias != "" {
-		nodes = hostsOf(c.service(o.Alias).Candidates)
+		nodes = hostsOf(c.inAllSites(o.Alias).Candidates)
 	}
 	notReached := c.notReached(o, nodes)
 	nodes = slices.DeleteFunc(nodes, func(h roster.Host) bool { return !h.IsAlive() })

@@ -119,7 +119,7 @@ func (c *Commands) isRemoved(h netip.Addr) bool {
 
 // dataNodes returns the hosts of the cluster that publish an alias.
 func (c *Commands) dataNodes(alias string) []roster.Candidate {
-	return slices.DeleteFunc(c.service(alias).Candidates, func(n roster.Candidate) bool { return c.isRemoved(n.Address) })
+	return slices.DeleteFunc(c.inAllSites(alias).Candidates, func(n roster.Candidate) bool { return c.isRemoved(n.Address) })
 }
 
 // pause makes all hosts of a service leave their servers or units alone, and returns when they do.

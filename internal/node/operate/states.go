@@ -191,7 +191,7 @@ func (c *Commands) ownServices(contacts roster.Contacts) (all []roster.Service) 
 	}
 	view, listed := c.View(), map[string]bool{}
 	for _, alias := range c.Config().Published() {
-		s := roster.ServiceOf(view, alias.Name, contacts)
+		s := roster.InAllSites(view, alias.Name, contacts)
 		_, publishes := s.Candidate(view.Self())
 		isTaken := len(s.Candidates) == 0 && len(s.Ignored) > 0 && c.names.wasServed(s.Name)
 		if (publishes || isTaken) && !listed[s.Name] {

@@ -78,7 +78,7 @@ func (c *Commands) Recount(ctx context.Context, text string, since time.Time, st
 func (c *Commands) history(ctx context.Context, name string, since time.Time, story why.Story) why.History {
 	var nodes []why.Node
 	if story.None {
-		nodes = c.nodes(c.service(name))
+		nodes = c.nodes(c.inAllSites(name))
 	} else {
 		nodes = c.collect(ctx, name, pastRequest)
 	}
@@ -98,7 +98,7 @@ type reportRequest = call.Request[string, why.Report]
 // collect returns all members with their reports about an alias. The hosts of the alias get the
 // request, and are asked first if there are too many. All other hosts get pastRequest.
 func (c *Commands) collect(ctx context.Context, alias string, request reportRequest) []why.Node {
-	s := c.service(alias)
+	s := c.inAllSites(alias)
 	nodes := c.nodes(s)
 	askNodes(ctx, nodes, func(ctx context.Context, n *why.Node) {
 		if _, publishes := s.Candidate(n.Address); publishes {

@@ -49,7 +49,7 @@ func Named(v *catalog.View, name string) []Record {
 func RecordOf(v *catalog.View, e catalog.Entry) Record {
 	r := recordOf(v.Self(), e.Owner, e.Record)
 	n := v.Name(e.Name)
-	if active, ok := n.ActiveNode(); r.State == Active && ok && active != e.Owner {
+	if active, ok := n.In(e.ActiveIn()).ActiveNode(); r.State == Active && ok && active != e.Owner {
 		r.State = Silent // another node took over, and this one has published nothing since
 	}
 	r.Ignored = n.IsStray(e)

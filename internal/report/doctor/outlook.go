@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/cause"
@@ -226,7 +227,15 @@ func (s Service) IfActiveDies() *Outlook {
 	if !s.HasDuty() || s.OutOfTouch || !slices.ContainsFunc(s.Candidates, roster.Candidate.HasDuty) {
 		return nil
 	}
-	return new(newOutlook(s.Name, s.Failover()))
+	o := newOutlook(s.Name, s.Failover())
+	if sites := s.Sites(); len(sites) > 1 {
+		var briefs []string
+		for i, part := range s.Parts() {
+			briefs = append(briefs, sites[i]+": "+part.Failover().Brief())
+		}
+		o.Brief = strings.Join(briefs, ", ")
+	}
+	return &o
 }
 
 // Needing returns the services and listeners that an operator would harm by stopping a host, by name.

@@ -125,6 +125,7 @@ func (f *fault) isWork() bool {
 func (x *search) judge(s roster.Service, impacts []impact) Service {
 	of, standing := problem.OfAlias{Alias: s.Name}, x.standings[availability.OfService(s.Name)]
 	blocker := worstFault(impacts, func(e effect) bool { return e.Effect == problem.Blocks })
+	exposed, isExposed := partWithoutStandby(s, impacts)
 	switch {
 	case standing.Vacant && x.JustStarted && !x.isOutside(): // the table lacks the other hosts
 		return Service{Service: s, State: standing.State}
@@ -167,16 +168,20 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 	case s.Quorum.Holds() && s.Failover().Outcome == roster.NoQuorum:
 		x.blameVoters(s.Name)
 		return Service{Service: s, State: standing.State, Exposed: true}
-	case !lacksStandby(s, impacts):
+	case !isExposed:
 		return Service{Service: s, State: standing.State}
 	case blocker != nil && blocker.Severity == problem.Quiet:
-		if !x.haveAllStandbysFailed(s, impacts) { // that passes in a moment
+		if !x.haveAllStandbysFailed(exposed, impacts) { // that passes in a moment
 			return Service{Service: s, State: standing.State}
 		}
 		blocker = nil
 	}
-	serving := addresses(s.Select(roster.Candidate.Serves))
-	f := cmp.Or(blocker, worstFault(impacts, func(e effect) bool { return e.host != serving[0] }))
+	serving := addresses(exposed.Select(roster.Candidate.Serves))
+	f := cmp.Or(blocker, worstFault(impacts, func(e effect) bool {
+		c, _ := s.Candidate(e.host)
+		_, isRival := exposed.Candidate(e.host)
+		return e.host != serving[0] && (isRival || !c.PerSite)
+	}))
 	switch {
 	case blocker != nil && blocker.Effect >= problem.Blocks: // its own text says so
 	case f == nil:
@@ -222,6 +227,16 @@ func worstFault(impacts []impact, has func(effect) bool) (worst *fault) {
 		}
 	}
 	return worst
+}
+
+// partWithoutStandby returns the first of [roster.Service.Parts] that is served and lacks a standby.
+func partWithoutStandby(s roster.Service, impacts []impact) (roster.Service, bool) {
+	for _, part := range s.Parts() {
+		if slices.ContainsFunc(part.Candidates, roster.Candidate.Serves) && lacksStandby(part, impacts) {
+			return part, true
+		}
+	}
+	return s, false
 }
 
 // lacksStandby reports whether a service that works should have a standby, and has none. While a

@@ -14,8 +14,10 @@ import (
 
 // failover returns what becomes of the service if its active host dies now. A host that has just
 // not responded to this explanation is not known to be ready.
-func (p *present) failover() roster.Outlook {
-	s := p.service
+func (p *present) failover() roster.Outlook { return p.failoverOf(p.service) }
+
+// failoverOf is failover for some hosts of the service.
+func (p *present) failoverOf(s roster.Service) roster.Outlook {
 	s.Candidates = slices.Clone(s.Candidates)
 	for i, c := range s.Candidates {
 		if p.isSilent(c) {
@@ -27,7 +29,7 @@ func (p *present) failover() roster.Outlook {
 
 // isReady reports whether a host would take over, in its turn.
 func (p *present) isReady(c roster.Candidate) bool {
-	return slices.ContainsFunc(p.failover().Successors, func(next roster.Candidate) bool {
+	return slices.ContainsFunc(p.failoverOf(p.service.RivalsOf(c.Address)).Successors, func(next roster.Candidate) bool {
 		return next.Address == c.Address && next.Readiness == roster.Ready
 	})
 }

@@ -41,30 +41,64 @@ func (p *present) mayOverlookHosts() bool {
 	return p.state() == availability.Unknown || slices.ContainsFunc(p.service.Candidates, p.isSilent)
 }
 
+// active returns the hosts with the duty.
+func (p *present) active() []roster.Candidate {
+	active := p.service.Select(roster.Candidate.HasDuty)
+	if responding := selected(active, func(c roster.Candidate) bool { return !p.isSilent(c) }); len(responding) > 0 {
+		return responding // the table may not show yet that another host has taken over
+	}
+	return active
+}
+
+// sayEachSite explains a service that is active once in each site. It returns the last reason that it has named.
+func (p *present) sayEachSite() (told Reason) {
+	whole := p.service
+	defer func() { p.service = whole }()
+	for i, part := range whole.Parts() {
+		p.service = part
+		first := len(p.summary)
+		switch active := p.active(); len(active) {
+		case 0:
+			p.say("No host that responds is active, so the name leads to the other sites.")
+			p.sayProspects()
+		case 1:
+			told = p.sayActive(active[0])
+			p.sayFuture(active[0])
+		default:
+			p.saySeveral(active)
+		}
+		p.summary[first] = "Site " + whole.Sites()[i] + ": " + p.summary[first]
+	}
+	return told
+}
+
+func (p *present) saySeveral(active []roster.Candidate) {
+	p.say("%s is active on %s at the same time: %s.", p.Alias, count(len(active), "host"), list(labels(active)))
+}
+
 func (p *present) summarize() {
 	if p.Excluded != "" {
 		p.say("THIS HOST IS NOT IN THE CLUSTER: %s.", p.Excluded)
 		p.say("So what follows may be wrong: ask another host, too.")
 	}
-	active := p.service.Select(roster.Candidate.HasDuty)
-	if responding := selected(active, func(c roster.Candidate) bool { return !p.isSilent(c) }); len(responding) > 0 {
-		active = responding // the table may not show yet that another host has taken over
-	}
+	active := p.active()
 	if !p.service.HasDuty() {
 		p.sayServed(slices.DeleteFunc(active, p.service.IsSpare))
 		return
 	}
 	outages, told := courseOf(p.Past, p.Alias).Outages, Reason{}
 	p.sayPause()
-	switch len(active) {
-	case 0:
+	switch {
+	case len(active) == 0:
 		p.sayVacancy(outages)
 		p.sayProspects()
-	case 1:
+	case len(p.service.Sites()) > 1:
+		told = p.sayEachSite()
+	case len(active) == 1:
 		told = p.sayActive(active[0])
 		p.sayFuture(active[0])
 	default:
-		p.say("%s is active on %s at the same time: %s.", p.Alias, count(len(active), "host"), list(labels(active)))
+		p.saySeveral(active)
 	}
 	p.sayData()
 	p.sayLastOutage(outages, told)

@@ -22,9 +22,13 @@ func (s *service) followAlias(ctx context.Context, cfg *config.Proxy) {
 		// A changed name is another pointer.
 		if name := view.Name(cfg.To.Name); first || name != seen {
 			seen = name
-			endpoints, holder := Tier(name.Answers(), cfg.To.Port), holderOf(name)
-			for i := range endpoints {
-				endpoints[i].Holder = holder
+			endpoints, holders := Tier(name.Answers(), cfg.To.Port), map[string]catalog.Owner{}
+			for i, e := range endpoints {
+				site := view.SiteAt(e.Addr.Addr())
+				if _, isKnown := holders[site]; !isKnown {
+					holders[site] = holderOf(name.In(site))
+				}
+				endpoints[i].Holder = holders[site]
 			}
 			s.update(ctx, cfg, endpoints)
 		}

@@ -105,7 +105,7 @@ func TestAddressOfEachSite(t *testing.T) {
 		obeys(t, fra, control.Order{Action: control.Undrain})
 		time.Sleep(10 * time.Second)
 		c.Holds(10*time.Second, "nothing is wrong", hasState(t, fra, availability.Up))
-		wantWords(t, statusText(t, fra), "10.1.0.200 +1 server-02 to server-01")
+		wantWords(t, statusText(t, fra), "10.1.0.200 +1 server-02 to server-03")
 
 		obeys(t, ams, control.Order{Action: control.Move, Alias: sim.Service, To: "server-01"})
 		time.Sleep(10 * time.Second)
@@ -155,4 +155,14 @@ func TestPreemptGoesBeforeTheSite(t *testing.T) {
 		c.Hosts[0].Start()
 		c.Within(30*time.Second, "the master gets it back", held(c, c.Hosts[0]))
 	})
+}
+
+// answersOnly returns "" if DNS on a host answers only this address.
+func answersOnly(h *sim.Host, want netip.Addr) func() string {
+	return func() string {
+		if got := nearestAnswer(h); len(got) != 1 || !got[want] {
+			return fmt.Sprintf("DNS on %v leads to %v", h.Addr, got)
+		}
+		return ""
+	}
 }
