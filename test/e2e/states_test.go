@@ -102,6 +102,8 @@ func TestListenerOutage(t *testing.T) {
 		t.Errorf("%+v, and the backend was stopped from %v to %v", all, stopped, started)
 	}
 
+	hold(t, "it works for long enough to end the outage", 2*time.Second, d.prints("the listener web on here was down for", "why", "web", "--since", "1m"))
+
 	// A slow backend fails its check, and may still serve clients.
 	isSlow.Store(true)
 	wait(t, "the headline has it", settle, func() string {
