@@ -217,6 +217,8 @@ func DescribeSetting(alias string, name definition.Name) (title, def string) {
 		return key, def
 	case strings.HasPrefix(part, sitePart):
 		return key + " of " + alias + " in the site " + strings.TrimPrefix(part, sitePart), def
+	case strings.HasPrefix(part, subnetPart):
+		return key + " of " + alias + " in the subnet " + strings.TrimPrefix(part, subnetPart), def
 	case ofListener:
 		return inner + " of the listener of " + alias + " at " + part, def
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"net/netip"
 	"strings"
 
 	"murakumo/internal/config/tree"
@@ -25,5 +26,21 @@ func (l *loader) readPerSite(given map[string]tree.Value, d *Duty) {
 		l.Problem(dns.Place, dns.Key, "with active-per: site, DNS answers the active host of each site: remove the key, or give all healthy hosts another alias")
 	case l.site == "" && !l.partial:
 		l.Problem(v.KeyAt, v.Key, "needs the site of this host: add a line such as `site: fra` beside host")
+	case d.sharesVIP():
+		l.Problem(given["vip"].KeyAt, given["vip"].Key, "with active-per: site, each site needs addresses of its own, such as {fra: 10.0.0.100/24, ams: 10.1.0.100/24}")
 	}
+}
+
+// sharesVIP reports whether hosts of two sites with this file would have the same virtual IP.
+func (d *Duty) sharesVIP() bool {
+	siteOf := map[netip.Addr]string{}
+	for site, vips := range d.SiteVIPs {
+		for _, v := range vips {
+			if other, isTaken := siteOf[v.Prefix.Addr()]; isTaken && other != site {
+				return true
+			}
+			siteOf[v.Prefix.Addr()] = site
+		}
+	}
+	return d.SiteVIPs == nil && len(d.VIPs) > 0
 }

@@ -86,7 +86,8 @@ func (d *Duty) keepSite(site string, was *Duty) {
 }
 
 // addSiteVIPs lets hosts compare their virtual IPs site by site. Between two hosts with a site, the plain key only
-// shows that both have some. A host without a site still compares its own with theirs.
+// shows that both have some. A host without a site still compares its own with theirs, and so do hosts without a mapping
+// whose sites share a subnet.
 func (d *definer) addSiteVIPs(site string, duty Duty) {
 	const key = "vip"
 	plain, hasVIPs := d.Settings[key]
@@ -98,11 +99,17 @@ func (d *definer) addSiteVIPs(site string, duty Duty) {
 	all := duty.SiteVIPs
 	if all == nil {
 		all = map[string][]VIP{site: duty.VIPs}
+		for _, v := range duty.VIPs {
+			d.setText(d.addPart(subnetPart+v.Prefix.Masked().String(), "")(key), prefixesOf(&duty.VIPs))
+		}
 	}
 	for site, vips := range all {
 		d.setText(d.addPart(sitePart+site, "")(key), prefixesOf(&vips))
 	}
 }
 
-// sitePart begins the part of a definition that is about one site.
-const sitePart = "site:"
+// These begin the parts of a definition that are about one site, and about one subnet.
+const (
+	sitePart   = "site:"
+	subnetPart = "subnet:"
+)

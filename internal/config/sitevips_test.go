@@ -57,6 +57,8 @@ func TestMistakesWithSites(t *testing.T) {
 		{"fra", "active-per: site, follow: tcp_check 80", "the other tool chooses one host"},
 		{"fra", "active-per: site, dns: healthy", "DNS answers the active host of each site"},
 		{"fra", "active-per: site, may-differ: active-per", "cannot differ in active-per"},
+		{"fra", "active-per: site, vip: 10.0.0.100/24", "alias.vip: with active-per: site, each site needs addresses of its own"},
+		{"fra", "active-per: site, vip: {fra: 10.0.0.100/24, ams: 10.0.0.100/24}", "each site needs addresses of its own"},
 		{"fra", "vip: {}", "has no site"},
 		{"fra", "vip: {fra: null}", "alias.vip.fra: has no address"},
 		{"fra", "vip: {fra: []}", "alias.vip.fra: "},
@@ -77,7 +79,9 @@ func TestVIPsAreComparedBySite(t *testing.T) {
 		{"fra", bothSites, "ams", "10.1.0.100/24", "[]"},
 		{"fra", "10.0.0.100/24", "", "10.0.0.100/24", "[]"},
 		{"fra", "10.0.0.100/24", "", "10.0.0.101/24", "[vip]"},
-		{"fra", "10.0.0.100/24", "fra", "10.0.0.101/24", "[vip@site:fra]"},
+		{"fra", "10.0.0.100/24", "fra", "10.0.0.101/24", "[vip@site:fra vip@subnet:10.0.0.0/24]"},
+		{"fra", "10.0.0.100/24", "ams", "10.0.0.101/24", "[vip@subnet:10.0.0.0/24]"},
+		{"fra", "{fra: 10.0.0.100/24}", "ams", "{ams: 10.0.0.101/24}", "[]"},
 		{"fra", bothSites, "ams", "10.1.0.101/24", "[vip@site:ams]"},
 	} {
 		one, other := withVIP(t, tt.site, tt.vip), withVIP(t, tt.otherSite, tt.otherVIP)

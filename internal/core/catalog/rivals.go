@@ -18,6 +18,7 @@ func (r Record) ActiveIn() string {
 func AreRivals(one, other string) bool { return one == "" || other == "" || one == other }
 
 // In returns the name without the entries that would be active only for other sites. For "", and for most names, that is n itself.
+// A standby that is the rival of all waits for the active nodes of those sites, so it does not count as healthy while there is one.
 func (n *Name) In(site string) *Name {
 	isForeign := func(e Entry) bool { return !AreRivals(site, e.ActiveIn()) }
 	if site == "" || !slices.ContainsFunc(n.Entries(), isForeign) && !slices.ContainsFunc(n.Hidden(), isForeign) {
@@ -29,6 +30,13 @@ func (n *Name) In(site string) *Name {
 	}
 	g.entries = slices.DeleteFunc(slices.Clone(n.Entries()), isForeign)
 	g.hidden = slices.DeleteFunc(slices.Clone(n.Hidden()), isForeign)
+	isActiveElsewhere := slices.ContainsFunc(n.Entries(), func(e Entry) bool { return isForeign(e) && e.Duty == DutyActive })
+	for i, e := range g.entries {
+		if c := e.Candidate(); isActiveElsewhere && !isPerSite(e) && e.Duty != DutyActive {
+			c.Healthy = false
+			g.entries[i].Record = e.WithCandidate(c)
+		}
+	}
 	g.answers = g.answersOf()
 	return &Name{entry: [1]Entry{{Record: Record{Name: n.Name()}}}, groups: &groups{name: &g}}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 )
 
 // siteName begins with a letter and has no dot, so commands never take it for an address or an option.
@@ -26,6 +27,21 @@ const (
 	AfterEquals             // it goes after the candidates of that site that have its priority and rank
 	AfterAll                // it goes after all candidates of that site
 )
+
+// nodeAtHome returns a candidate in the site that a takeover prefers, if there are others elsewhere. While no node is active,
+// DNS answers its virtual IPs: clients keep an answer for much longer than a move takes.
+func nodeAtHome(entries []Entry) (o Owner, ok bool) {
+	if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Candidate().Away != AtHome }) {
+		return o, false
+	}
+	var last uint64
+	for _, e := range entries {
+		if c := e.Candidate(); e.Active && c.Single && c.Healthy && c.Away == AtHome && (!ok || e.Activated > last) {
+			o, last, ok = e.Owner, e.Activated, true
+		}
+	}
+	return o, ok
+}
 
 // Site returns the site of the owner, "" if it has none. A static record never has one: its machine can be anywhere.
 func (r Record) Site() string { return r.extras().site }

@@ -70,6 +70,9 @@ func answersFrom(entries []Entry) *[]Entry {
 		return answersPerSite(*cmp.Or(answers, &entries))
 	}
 	active, ok := activeNode(entries)
+	if !ok {
+		active, ok = nodeAtHome(entries)
+	}
 	if !ok || len(entries) == 1 {
 		return answers
 	}

@@ -22,8 +22,12 @@ func (s Service) LostVIPs(host netip.Addr) (all []LostVIP) {
 		heirs = append(heirs, next)
 	}
 	for _, next := range heirs {
+		has := func(vip netip.Addr) bool { return slices.Contains(next.Addresses, vip) }
+		if next.IsFarFrom(own.Host) && !slices.ContainsFunc(own.Addresses, has) {
+			continue // that site has its own
+		}
 		for _, vip := range own.Addresses {
-			if !slices.Contains(next.Addresses, vip) && !next.IsFarFrom(own.Host) { // another site has its own
+			if !has(vip) {
 				all = append(all, LostVIP{vip, next})
 			}
 		}

@@ -31,11 +31,20 @@ func (c Candidate) ActiveIn() string {
 	return ""
 }
 
-// in returns the service without the hosts that would be active only for other sites.
+// in returns the service without the hosts that would be active only for other sites, as [catalog.Name.In] does.
 func (s Service) in(site string) Service {
-	if site != "" {
-		s.Candidates = s.Select(func(c Candidate) bool { return catalog.AreRivals(site, c.ActiveIn()) })
+	if site == "" {
+		return s
 	}
+	isRival := func(c Candidate) bool { return catalog.AreRivals(site, c.ActiveIn()) }
+	isActiveElsewhere := slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return !isRival(c) && c.HasDuty() })
+	s.Candidates = s.Select(isRival)
+	for i, c := range s.Candidates {
+		if isActiveElsewhere && !c.PerSite && !c.HasDuty() {
+			s.Candidates[i].Readiness = Unable
+		}
+	}
+	s.Blocked = s.Stuck || s.Blocked && slices.ContainsFunc(s.Candidates, func(c Candidate) bool { return c.HoldsUp })
 	return s
 }
 

@@ -99,7 +99,7 @@ func (x *Duty) problems() []problem.Problem {
 		all = append(all, problem.VIPIsHost.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: e.Name}))
 	}
 	if e, is := x.otherAliasWithVIP(); is {
-		all = append(all, problem.VIPInUse.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: e.Name}))
+		all = append(all, problem.VIPInUse.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: serviceOf(e)}))
 	}
 	health, duty, _ := x.Records.Service(x.name)
 	if why := x.network().family; why != "" && duty != catalog.DutyActive { // on the active host, the address is missing

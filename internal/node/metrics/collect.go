@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"murakumo/internal/core/availability"
@@ -132,6 +134,11 @@ func (c collector) collectAliases(s sender, a doctor.Assessment) {
 		}
 		s.flag(hookBad, r.Candidate().HookFailed(), r.Name)
 		on, ready := nodesOf(services[r.Name])
+		for _, part := range services[r.Name].Parts() {
+			if _, inSite := nodesOf(part); slices.ContainsFunc(part.Candidates, roster.Candidate.IsAlive) {
+				ready = min(ready, inSite)
+			}
+		}
 		s.gauge(actives, float64(on), r.Name)
 		s.gauge(standby, float64(ready), r.Name)
 	}

@@ -188,7 +188,7 @@ var (
 	forSite = metric("alias_active_for_site", "Whether this node is active for its site, with active-per: site.", "alias", "for_site")
 	hookBad = metric("alias_hook_failed", "Whether on-activate failed lately on this node, so that others are preferred.", "alias")
 	actives = metric("alias_active_nodes", "Nodes that are active for an alias, in the table of this node.", "alias")
-	standby = metric("alias_standby_nodes", "Nodes that are ready to take over an alias, as far as this node knows.", "alias")
+	standby = metric("alias_standby_nodes", "Nodes that are ready to take over an alias, as far as this node knows. With `active-per`, those of the site that has the fewest.", "alias")
 
 	primary    = metric("database_primary", "Whether this node has the primary of a replicated database.", "alias")
 	paused     = metric("database_paused", "Whether this node leaves the server of a replicated database alone, after mrkmctl pause.", "alias")

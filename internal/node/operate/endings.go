@@ -20,7 +20,11 @@ func (c *Commands) Endings(ctx context.Context, hosts []string) (all []control.E
 	if leaving == nil {
 		return nil
 	}
+	var parts []roster.Service
 	for _, s := range c.Assess(ctx).Services {
+		parts = append(parts, s.Parts()...)
+	}
+	for _, s := range parts {
 		active := s.Select(roster.Candidate.HasDuty)
 		stays := func(c roster.Candidate) bool { return !slices.Contains(leaving, c.Address) }
 		if len(active) == 0 || slices.ContainsFunc(active, stays) {

@@ -1,6 +1,9 @@
 package sim_test
 
 import (
+	"fmt"
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,5 +131,38 @@ func TestHostsDisagreeOnActivePer(t *testing.T) {
 				t.Errorf("%v have the address of %s", got, site)
 			}
 		}
+	})
+}
+
+// TestHostWithoutActivePerIsNoSuccessor: it would wait for the active host of ams, so fra does not count on it.
+func TestHostWithoutActivePerIsNoSuccessor(t *testing.T) {
+	inEachSite(t, func(t *testing.T, c *sim.Cluster, fra, fraToo, ams, amsToo *sim.Host) {
+		fraToo.Shutdown()
+		setPerSite(t, amsToo, false)
+		time.Sleep(20 * time.Second)
+		wantWords(t, statusText(t, fra), "fra: no host")
+		fra.Break()
+		c.Holds(time.Minute, "the last host of fra keeps its address", func() string {
+			if got := c.World.HoldersOf(c.SiteVIP("fra")); !slices.Equal(got, []netip.Addr{fra.Addr}) {
+				return fmt.Sprint(got, " have it")
+			}
+			return ""
+		})
+	})
+}
+
+// TestSitesWithOneAddress: files that give two sites the same virtual IP do not put it on two hosts.
+func TestSitesWithOneAddress(t *testing.T) {
+	oneAddress := func(cfg *config.Config) {
+		cfg.Duties[0].PerSite, cfg.Duties[0].IgnoreNeighbours, cfg.Duties[0].VIPs = true, true, []config.VIP{{Prefix: sim.VIP}}
+	}
+	inSites(t, []string{"fra", "ams", "ams", "fra"}, oneAddress, func(t *testing.T, c *sim.Cluster) {
+		c.Holds(time.Minute, "one host has the address", func() string {
+			if got := c.World.HoldersOf(sim.VIP.Addr()); len(got) != 1 {
+				return fmt.Sprint(got, " have it")
+			}
+			return ""
+		})
+		wantWords(t, statusText(t, c.Hosts[0]), "is in use for the service "+sim.Service+" in ")
 	})
 }

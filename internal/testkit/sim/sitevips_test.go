@@ -166,3 +166,14 @@ func answersOnly(h *sim.Host, want netip.Addr) func() string {
 		return ""
 	}
 }
+
+// TestNameStaysInTheSiteDuringAMove: between two active hosts of fra, no client gets an address that nobody will hold.
+func TestNameStaysInTheSiteDuringAMove(t *testing.T) {
+	inSites(t, []string{"fra", "ams", "ams", "fra"}, asItIs, func(t *testing.T, c *sim.Cluster) {
+		from, ams, to := c.Hosts[0], c.Hosts[1], c.Hosts[3]
+		to.HangHooks()
+		from.Break()
+		c.Holds(8*time.Second, "DNS in ams answers the address of fra", answersOnly(ams, c.SiteVIP("fra")))
+		to.MendHooks()
+	})
+}
