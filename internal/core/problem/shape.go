@@ -5,7 +5,7 @@ var (
 	ZonesLackQuorum = Define[AliasDetail](Row{
 		Code: "zones-lack-quorum", Kind: KindDatabase, Severity: Warning,
 		Title: "{alias} has sites: zones, and cannot lose each site without a person", Reason: "{detail}",
-		Remedy: "Place the voters in three sites, so that no site has half of them, and give each voter the key site. mrkmctl replace-voter moves a vote.",
+		Remedy: "Place the voters in three sites, so that no site has half of them, and give each voter the key site. The command replace-voter moves a vote.",
 	})
 	WithoutSite = Define[OfAlias](Row{
 		Code: "without-site", Kind: KindDatabase, Severity: Warning,

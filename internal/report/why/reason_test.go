@@ -134,6 +134,7 @@ func reasonCases() []reasonCase {
 		{releases(cause.Second.By(bee)), nil, "ant left the service to bee, which had taken it, too"},
 		{releases(cause.Preempted.By(bee)), nil, "bee was healthy, and has a better priority"},
 		{releases(cause.LowerRank.By(bee)), nil, "bee had a higher rank than ant"},
+		{releases(cause.Unreached), nil, "clients did not reach the service on ant"},
 		{releases(cause.Dying), nil, "restarting the service on ant did not help"},
 
 		standby("on-activate failed on bee: exit 1", takes, onWeb(103, journal.HookEnded, e{Status: "active", Outcome: "failed", Error: "exit 1"})),

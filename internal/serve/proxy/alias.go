@@ -9,11 +9,19 @@ import (
 	"murakumo/internal/core/catalog"
 )
 
-// followAlias keeps the pool up to date with the nodes of an alias.
-func (s *service) followAlias(ctx context.Context, cfg *config.Proxy) {
+// awaitTable waits until the table is complete. It returns false if ctx is done first.
+func (s *service) awaitTable(ctx context.Context) bool {
 	select {
 	case <-s.opts.Complete:
+		return true
 	case <-ctx.Done():
+		return false
+	}
+}
+
+// followAlias keeps the pool up to date with the nodes of an alias.
+func (s *service) followAlias(ctx context.Context, cfg *config.Proxy) {
+	if !s.awaitTable(ctx) {
 		return
 	}
 	var seen *catalog.Name

@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/balance"
 	"murakumo/internal/core/catalog"
 )
@@ -11,7 +12,10 @@ import (
 // a client at once if the near ones refuse it.
 
 // followSites tells the pool where its backends are, until ctx is done.
-func (s *service) followSites(ctx context.Context) {
+func (s *service) followSites(ctx context.Context, cfg *config.Proxy) {
+	if cfg.To.Name != "" && !s.awaitTable(ctx) || s.opts.View().Site() == "" {
+		return
+	}
 	for {
 		view := s.opts.View()
 		s.pool.Place(view)

@@ -271,8 +271,8 @@ func (s *service) follow(ctx context.Context) {
 		cfg := s.cfg.Load()
 		under, stop := context.WithCancel(ctx)
 		var following sync.WaitGroup
-		if s.opts.View != nil && s.opts.View().Site() != "" {
-			following.Go(func() { s.followSites(under) })
+		if s.opts.View != nil {
+			following.Go(func() { s.followSites(under, cfg) })
 		}
 		following.Go(func() {
 			if cfg.To.Name != "" {

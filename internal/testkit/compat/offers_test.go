@@ -74,6 +74,12 @@ var corrected = map[string]bool{
 	"api GET /v1/doctor.nodes[].settings.vip of db = ":                  true,
 	"api GET /v1/doctor.nodes[].settings.vip of ledger = ":              true,
 	"api GET /v1/doctor.nodes[].settings.voters (text)":                 true,
+	// The same comparison finds a host without the check of its equals. The manual never had these fields either.
+	"api GET /v1/doctor.nodes[].checked = 1 entries":   true,
+	"api GET /v1/doctor.nodes[].checked[] = app":       true,
+	"api GET /v1/doctor.nodes[].unchecked = 2 entries": true,
+	"api GET /v1/doctor.nodes[].unchecked[] = ext":     true,
+	"api GET /v1/doctor.nodes[].unchecked[] = www":     true,
 }
 
 // lines are what somebody may rely on. A fact is `path = value`, or `path (type)` if the value differs each time. The length of a
