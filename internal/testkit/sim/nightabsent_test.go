@@ -68,7 +68,7 @@ func TestDegradedPairLosesActiveHost(t *testing.T) {
 
 // A firewall has refused clients since before the standbys came back. Their first tests do not date that.
 func TestFaultIsOlderThanItsTesters(t *testing.T) {
-	for size, state := range map[layout]string{pair: "degraded", trio: "down"} {
+	for _, size := range []layout{pair, trio} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNight(t, plainSetup, size, true, 1)
 			defer n.Stop()
@@ -84,13 +84,13 @@ func TestFaultIsOlderThanItsTesters(t *testing.T) {
 			}
 			time.Sleep(30 * time.Second)
 			n.wantHeadline(n.Hosts[1], "for at least")
-			wantWords(t, n.historyOn(n.Hosts[1]), "mysql-server is "+state)
+			wantWords(t, n.historyOn(n.Hosts[1]), "mysql-server is down")
 		})
 	}
 }
 
-// The only host that can be tested returns with its firewall. The time in which it is degraded continues an outage.
-func TestDegradedAfterOutage(t *testing.T) {
+// The only host that can be tested returns with its firewall. That continues the outage.
+func TestFirewallAfterOutage(t *testing.T) {
 	for phase := time.Duration(0); phase < time.Second; phase += 100 * time.Millisecond {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNight(t, hooksSetup, pair, true, 1)
@@ -104,7 +104,7 @@ func TestDegradedAfterOutage(t *testing.T) {
 			time.Sleep(20*time.Second + phase)
 			n.repair(freeze)
 			n.watch(6 * time.Second)
-			n.wantHeadline(n.Hosts[1], "degraded for at least")
+			n.wantHeadline(n.Hosts[1], "is DOWN for", "!at least")
 		})
 	}
 }

@@ -72,12 +72,12 @@ func TestReturningHostProlongsNoOutage(t *testing.T) {
 }
 
 // The only tester that is left finds the fault on the next host, too.
-func TestDegradedAfterTakeover(t *testing.T) {
+func TestFirewallAfterTakeover(t *testing.T) {
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
 		n.inject(portDrops, n.Hosts[1])
 		n.inject(powerLoss, active)
 		n.watch(20 * time.Second)
-		n.wantHeadline(n.Hosts[2], "is degraded for at least")
+		n.wantHeadline(n.Hosts[2], "is DOWN for", "!at least")
 	})
 }
 

@@ -131,7 +131,7 @@ func TestUnitWorksAgainForTesters(t *testing.T) {
 }
 
 // TestCrashLoopWithOneTester: the deaths confirm its failures, so the outage goes on between them. When
-// they end, it may have a fault of its own.
+// they end and other clients are served, it may have a fault of its own.
 func TestCrashLoopWithOneTester(t *testing.T) {
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active := c.Hosts[0]
@@ -143,6 +143,7 @@ func TestCrashLoopWithOneTester(t *testing.T) {
 		if shown := crashLoop(t, active, 3*time.Second, 10); len(shown) != 1 || shown[availability.Down] == 0 {
 			t.Errorf("the states were %v", shown)
 		}
+		c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Serves: true} })
 		time.Sleep(15 * time.Second)
 		if state := stateOn(t, active); state != availability.Degraded {
 			t.Errorf("after the last death, the service is %v", state)
