@@ -22,6 +22,8 @@ type Outlook struct {
 	WritesWait bool
 	// Uncounted reports that another host serves now, and is only not counted on: see [Service.Needs].
 	Uncounted bool
+	// NeedsPromote reports that hosts of another site are left, which take over only by an order.
+	NeedsPromote bool
 	// ActiveStays reports that the active host is not among the lost ones. It may serve nobody, but their loss moves nothing.
 	ActiveStays bool
 }
@@ -103,7 +105,7 @@ func (s Service) without(lost []netip.Addr) Outlook {
 	case s.Data.OnlyCopy:
 		return Outlook{Outcome: OnlyCopy}
 	case len(o.Successors) == 0:
-		return Outlook{Outcome: NoHost}
+		return Outlook{Outcome: NoHost, NeedsPromote: slices.ContainsFunc(rest, func(c Candidate) bool { return c.Remote && c.IsAlive() })}
 	case o.Successors[0].Readiness == Ready && len(s.Data.Awaited) > 0:
 		return Outlook{Outcome: Waits, Awaited: s.Data.Awaited}
 	case o.Successors[0].Readiness == Ready && s.Follows():

@@ -83,6 +83,8 @@ func (o Outlook) Text() string {
 		return "would have no quorum"
 	case o.Uncounted:
 		return "would have only hosts that are drained or have not answered"
+	case o.NeedsPromote:
+		return "would need mrkmctl promote in another site"
 	case o.Outcome == NoHost:
 		return "would have no working host"
 	case o.Outcome == OnlyCopy:
@@ -110,6 +112,8 @@ func (o Outlook) Brief() string {
 	switch {
 	case o.Outcome == NoQuorum:
 		return "no quorum"
+	case o.NeedsPromote:
+		return "needs promote"
 	case o.Outcome == NoHost:
 		return "no host"
 	case o.Outcome == OnlyCopy:

@@ -61,8 +61,10 @@ func (s *step) noteAcceptedLoss(timeline uint64) {
 	what := "an operator let this host take over, although it may lack confirmed transactions"
 	if own.Differs {
 		what = "an operator let this host take over, although " + own.Why
-	} else if newest := s.LastCommitAt(); !newest.IsZero() {
+	} else if newest := s.Server.LastCommitAt; !newest.IsZero() {
 		what += " from after " + newest.Format(time.DateTime)
+	} else if noticed := s.LastCommitAt(); !noticed.IsZero() {
+		what += ", from some seconds before " + noticed.Format(time.DateTime) + " on"
 	}
 	holders := "the other data hosts"
 	if last := s.Lease.Topology.Primary; last.IsValid() && last != s.cfg.Self {

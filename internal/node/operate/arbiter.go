@@ -182,6 +182,8 @@ func describeLease(v *catalog.View, s roster.Service, voters []control.Voter, l 
 	case !s.Quorum.Holds():
 		voting := len(s.Quorum) - len(o.Missing)
 		out.Obstacle = fmt.Sprintf("%d of %d voters work, and most of them have to", voting, len(s.Quorum))
+	case o.Outcome == roster.NoQuorum && len(o.Missing) == 0:
+		out.Obstacle = "too few voters would be left"
 	case o.Outcome == roster.NoQuorum:
 		out.Obstacle = "too few voters would work. Bring " + addressesOf(o.Missing) + " back first"
 	case unlisted && len(working) > 0 && l.Holder == 0: // nobody has taken it since a recovery

@@ -76,7 +76,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	}
 	step := c.awaitPrimary(ctx, alias)
 	if order == control.AcceptLoss && !step.Failed && !newest.IsZero() {
-		step.Text += hasUntil(newest)
+		step.Text += hasUntil(newest, before.Server.LastCommitAt.IsZero())
 	}
 	if setting := before.Server.BestEffort; order == control.Adopt && !step.Failed && setting != "" {
 		step.Text += fmt.Sprintf(". With %s, the data are kept with best effort: %s", setting, dbreport.BestEffortRisk)
@@ -184,7 +184,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 		step.Text = fmt.Sprintf("NO PRIMARY yet: %s may have transactions that no other host has, and its server does not respond. mrkmctl why %s has the reason. "+
 			"If it recovers from a crash, run this command again later. To give its data up, stop murakumo and the server there first", c.labels(missing), alias)
 	case !step.Failed && len(gone.data) > 0 && !newest.IsZero():
-		step.Text += hasUntil(newest)
+		step.Text += hasUntil(newest, before.Server.LastCommitAt.IsZero())
 	}
 	return []control.Step{step}, nil
 }
@@ -205,8 +205,11 @@ func (c *Commands) checkLost(ctx context.Context, alias string, loss control.Los
 	return loss.Hosts, nil
 }
 
-// hasUntil says how new the data of a host are.
-func hasUntil(newest time.Time) string {
+// hasUntil says how new the data of a host are. isBound: the time is only when its server had noticed that nothing arrives.
+func hasUntil(newest time.Time, isBound bool) string {
+	if isBound {
+		return ". Its transactions end some seconds before " + newest.Local().Format(time.DateTime)
+	}
 	return " and has the transactions until " + newest.Local().Format(time.DateTime)
 }
 

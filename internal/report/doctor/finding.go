@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -193,6 +194,7 @@ func (x *search) words(f *fault) problem.Words {
 		voters = append(voters, x.name(v)+" "+state)
 	}
 	w.Title, w.Reason = w.Title+" ("+strings.Join(voters, ", ")+")", ""
+	w.Remedy = cmp.Or(x.remedyOfLostSite(), w.Remedy)
 	return w
 }
 

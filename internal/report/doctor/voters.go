@@ -7,6 +7,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
 )
 
 // This file finds out which voters vote, and which problems cost the quorum.
@@ -47,6 +48,17 @@ func (x *search) missingVoters() {
 	case len(absent) > 0:
 		x.add(problem.VoterAbsent.With(problem.OfPeers{Peers: absent}).At(x.own.Address))
 	}
+}
+
+// remedyOfLostSite returns the remedy of a lost quorum if a database with disaster recovery has a host that is left, or "".
+func (x *search) remedyOfLostSite() string {
+	for _, s := range x.Services {
+		if left := s.Select(func(c roster.Candidate) bool { return c.Recovers && c.IsAlive() }); len(left) > 0 {
+			return "Exclusive services need most voters: start or repair one of them. If their site is lost, this says how to go on without it. " +
+				"Run on " + left[0].Label() + ": mrkmctl promote " + string(shell.Word(s.Name))
+		}
+	}
+	return ""
 }
 
 // blameVoters notes in the fault of each missing voter that a failover of a service would have no

@@ -325,3 +325,17 @@ func TestDrillOnOneHost(t *testing.T) {
 		d.say(`the reply has "server-04 is the primary"`, "within 5s 4 confirms commits")
 	})
 }
+
+// TestStatusNamesPromote: an operator reads it before the loss of a site, and after it.
+func TestStatusNamesPromote(t *testing.T) {
+	playDisaster(t, 2, func(d *disasterStory) {
+		d.say("wait 30s")
+		wantWords(t, statusText(t, d.Hosts[3]), sim.Service+" (needs promote)")
+		d.powerOff("fra")
+		d.say("wait 20s")
+		wantWords(t, statusText(t, d.Hosts[3]), "Run on server-04: mrkmctl promote "+sim.Service)
+		d.promoteWithout(4, lostSite("fra"))
+		d.say("within 5s 4 confirms commits")
+		d.Database.TakeLost() // the last commit may have been on its way
+	})
+}
