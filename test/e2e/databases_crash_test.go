@@ -3,6 +3,7 @@ package e2e
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"murakumo/internal/testkit/needs"
 )
@@ -44,9 +45,12 @@ func TestServerEndings(t *testing.T) {
 			}
 			for _, e := range c.endings {
 				primary := cluster.awaitWhole(t)
+				hold(t, "the primary works for long enough to end the last outage", 2*time.Second, func() string {
+					return contains(cluster.awaitWhole(t).Name, primary.Name)
+				})
 				primary.shell(t, "cd /; UNIT="+cluster.unit+"; MAIN=$(systemctl show --value -p MainPID $UNIT); "+e.script)
 				cause := name + " " + strings.Replace(e.cause, "HOST", primary.Name, 1)
-				// Only causes end with a full stop. A crash before the first poll of a new primary is a second cause of one outage.
+				// Only causes end with a full stop.
 				var past []byte
 				primary.wait(t, "the history has: "+cause, func() string {
 					past, _ = cluster.hosts[0].Command("mrkmctl", "why", "db", "--since", "1h", "--story").CombinedOutput() // after an error, it lacks the cause
