@@ -171,7 +171,7 @@ func (o *outages) wrongReport(away *sim.Host) string {
 func (o *outages) isTrue(r why.Reason, away *sim.Host) bool {
 	host := r.Node
 	switch r.Code {
-	case sighting.Unknown, sighting.Silent:
+	case sighting.Unknown, sighting.Silent, sighting.Unheard:
 		if away != nil && away.Addr == r.Node {
 			return true
 		}
