@@ -210,7 +210,7 @@ var (
 	Paused = Define[Order](Row{
 		Code: "paused", Kind: KindHeld, Severity: Info, Effect: Stops, Spread: Shared, Journaled: true, Alert: "MurakumoForgotten",
 		Explains: []Code{CheckFails.Code, Unfollowing.Code, Behind.Code, CatchingUp.Code, StaysNeeded.Code},
-		Title:    "{alias} on {host} is {why}", Remedy: "When the work on the servers is done, run there: mrkmctl resume {alias}",
+		Title:    "{alias} on {host} is {why}", Remedy: "Unless you are restoring a backup, run there when the work on the servers is done: mrkmctl resume {alias}",
 	})
 	Deleted = Define[Deletion](Row{
 		Code: "deleted", Kind: KindHeld, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoForgotten",

@@ -29,14 +29,14 @@ func TestLostSocket(t *testing.T) {
 	})
 	c.AwaitSettled(0)
 
-	c.Cut(1)
+	c.Bar(replica.Addr) // after a cut, it could leave the sync group, and never be a successor
 	before = loseSocket(primary)
 	await(t, "the primary is reported", func() bool { return primary.Runner.State().Summary(primary.Runner.Config).Unseen })
 	if run := primary.Server.(testServer).process.runID(); run != before {
 		t.Errorf("the run of the primary is %q, and was %q", run, before)
 	}
 
-	c.Heal()
+	c.Bar()
 	await(t, "it makes way for its successor", func() bool { return primary.Runner.State().Phase == rules.Replica })
 	c.Take(1)
 	c.AwaitSettled(1)

@@ -54,6 +54,7 @@ type Cluster struct {
 	version  uint64              // counts the changes of the lease and the topology
 	cut      map[netip.Addr]bool // hosts that reach neither other hosts nor the arbiter
 	unknown  netip.Addr          // a host that no other host lists
+	barred   []netip.Addr
 
 	Hosts []*Host
 	// Discarded receives what repairs have removed, and Warned why confirmed transactions may be lost.
@@ -271,7 +272,7 @@ func (h *Host) driver() *runner.Runner {
 func (h *Host) situation() rules.Situation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var at rules.Situation
+	at := rules.Situation{Barred: h.barred}
 	if !h.cut[h.Addr] {
 		at.LeaseVersion = h.version
 	}
@@ -291,6 +292,13 @@ func (c *Cluster) Cut(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cut[c.Hosts[i].Addr] = true
+}
+
+// Bar says which hosts may not take over, as after a drain. They still confirm commits.
+func (c *Cluster) Bar(hosts ...netip.Addr) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.barred = hosts
 }
 
 // Forget cuts a host off and removes it from all lists of hosts, as if the other hosts had started

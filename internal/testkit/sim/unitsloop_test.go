@@ -266,8 +266,8 @@ func TestSlowRestartKeepsStandby(t *testing.T) {
 // Meanwhile, the host that stops must not reboot, and one of the standbys may.
 func TestSlowUnitsAreNamed(t *testing.T) {
 	oneActiveWith(t, func(c *sim.Cluster) { c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 25 * time.Second })
-		c.Hosts[1].EditUnit("server", func(u *sim.Unit) { u.StartTakes = 25 * time.Second })
+		c.Hosts[0].EditUnit("mount", func(u *sim.Unit) { u.StopTakes = 22 * time.Second })
+		c.Hosts[1].EditUnit("server", func(u *sim.Unit) { u.StartTakes = 25 * time.Second }) // the history names the longest wait
 		began := time.Now()
 		var drain sync.WaitGroup
 		drain.Go(func() { drainRefusals(t, c.Hosts[0]) })
