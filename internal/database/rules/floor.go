@@ -200,12 +200,16 @@ func (s *step) isSetBack(host netip.Addr) bool {
 	return ok && s.hasFallenBelowFloor(host, r.History)
 }
 
-// isBelowFloor reports whether none of the data that count so far reach the floor.
+// isBelowFloor reports whether none of the data that count so far reach the floor. What somebody has written
+// on a replica raises its offset, too. So another host counts only if there is something to fetch from it.
 func (s *step) isBelowFloor() bool {
-	floor := s.floor()
-	reachesFloor := func(r PositionReceived) bool { return s.countsAsReport(r.Host) && floor.isReachedBy(r.History) }
-	own := PositionReceived{Host: s.cfg.Self, PositionReport: s.Data.HaltedAt}
-	return floor != Floor{} && !reachesFloor(own) && !slices.ContainsFunc(s.Takeover.Reports, reachesFloor)
+	floor, own := s.floor(), s.Data.HaltedAt.History
+	reachesFloor := func(r PositionReceived) bool {
+		isInflated := own.Contains(r.History) && !floor.isReachedBy(own)
+		return s.countsAsReport(r.Host) && floor.isReachedBy(r.History) && !isInflated
+	}
+	ownReaches := s.countsAsReport(s.cfg.Self) && floor.isReachedBy(own)
+	return floor != Floor{} && !ownReaches && !slices.ContainsFunc(s.Takeover.Reports, reachesFloor)
 }
 
 // hostsThatMayReachFloor returns the hosts that a takeover below the floor waits for. If the data of

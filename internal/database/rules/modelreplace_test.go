@@ -25,6 +25,7 @@ var chosenReplacements = []uint64{
 	withVolatile + withReplacements + 3498497,                  // the only server with the new data starts with the backup again
 	withVolatile + withReplacements + 3848934,                  // the same, and a host that never joined has the lease
 	21751422050, // a backup from before the replacement has a timeline that the new data have, too
+	26039202116, // a replica with changed rows follows into the new data without a copy
 	30337464955, // a disk would be lost while its replacement is being stored
 }
 

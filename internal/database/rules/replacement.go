@@ -150,7 +150,11 @@ func (s *step) listenForReplacement() {
 func (s *step) supersede() {
 	w := &s.Data.Watermark
 	hadDatabase := w.SystemID != "" || !w.Lineage.isZero()
+	finding := w.Finding
 	*w = Watermark{Lineage: w.Lineage, DataHosts: w.DataHosts, IsSuperseded: hadDatabase}
+	if !s.IsReplacing() {
+		w.Finding = finding // its server may have followed into the new data without a copy
+	}
 	s.Data.LastPrimaryPosition = database.Position{}
 	if hadDatabase && !s.IsReplacing() {
 		s.emit(EndPause{})
