@@ -36,7 +36,7 @@ LINKS = murakumo-show-ip-address murakumo-show-ec2-tags murakumo-show-ec2-instan
 override CACHE := $(if $(filter 0,$(shell id -u)),/var/cache,$(or $(XDG_CACHE_HOME),$(HOME)/.cache))/murakumo-e2e
 TOOLS ?= $(CACHE)/tools
 MOCK  = $(TOOLS)/ec2-metadata-mock-v1.13.0
-NFPM  = $(TOOLS)/nfpm-v2.49.2
+NFPM  = $(TOOLS)/nfpm-v2.49.1
 STATICCHECK = $(TOOLS)/staticcheck-v0.8.2
 
 # make install DESTDIR=/tmp/package PREFIX=/usr
@@ -129,7 +129,7 @@ picture: toolchain
 .PHONY: tools
 tools: $(NFPM) $(STATICCHECK)
 $(MOCK):        MODULE = github.com/aws/amazon-ec2-metadata-mock/cmd/ec2-metadata-mock@v1.13.0
-$(NFPM):        MODULE = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2
+$(NFPM):        MODULE = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 $(STATICCHECK): MODULE = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 $(MOCK) $(NFPM) $(STATICCHECK):
 	@echo "building $(MODULE)"; rm -rf $@.new; \
