@@ -58,21 +58,12 @@ func mysqlProbe(c expr.Call, login databaseLogin, f func(context.Context, driver
 		cfg.AllowOldPasswords = false
 		cfg.AllowCleartextPasswords = false
 		var validator *packetValidator
-		var driverConfig *mysql.Config // the driver's own copy
-		if err := cfg.Apply(mysql.BeforeConnect(func(_ context.Context, c *mysql.Config) error {
-			driverConfig = c
-			return nil
-		})); err != nil {
-			return nil, err
-		}
 		cfg.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 			conn, err := dial(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}
-			validator = &packetValidator{Conn: &limitedConn{Conn: conn, left: maxReceived}, tls: secure}
-			// Over TLS the driver sends some passwords in another way.
-			validator.onTLS = func() { driverConfig.TLS = secure }
+			validator = &packetValidator{Conn: &limitedConn{Conn: conn, left: maxReceived}, tls: secure, password: cfg.Passwd}
 			return validator, nil
 		}
 		err = mysqlLogin(ctx, cfg, func(ctx context.Context, conn driver.Conn) error { return f(ctx, conn, validator) })

@@ -316,7 +316,7 @@ func TestMySQLResponses(t *testing.T) {
 		{"short scramble", []string{greeting, "\xfemysql_native_password\x00abc\x00"}, notMySQL},
 		{"unknown response", []string{greeting, "\x33\x33"}, "malformed packet"},
 		{"key of another kind", []string{sha2, "\x01\x04", "\x01" + publicKey(t)}, notMySQL},
-		{"no key", []string{sha2, "\x01\x04", "\x01hunter"}, "no pem data"},
+		{"no key", []string{sha2, "\x01\x04", "\x01hunter"}, "invalid PEM data"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			port, _ := mysqlServer(t, false, c.packets...)
@@ -374,7 +374,7 @@ func TestMySQLTimeout(t *testing.T) {
 }
 
 // pipeLogin logs in over a pipe to a server that sends the packets.
-func pipeLogin(ctx context.Context, validated bool, packets []string) error {
+func pipeLogin(ctx context.Context, packets []string) error {
 	cfg := mysql.NewConfig()
 	cfg.User, cfg.Passwd, cfg.Addr = "root", "hunter2", "pipe"
 	cfg.Logger = &mysql.NopLogger{}
@@ -391,10 +391,7 @@ func pipeLogin(ctx context.Context, validated bool, packets []string) error {
 				_, _ = server.Read(make([]byte, 1)) // for the last write of the client
 			}
 		}()
-		if validated {
-			return &packetValidator{Conn: client}, nil
-		}
-		return client, nil
+		return &packetValidator{Conn: client}, nil
 	}
 	err := mysqlLogin(ctx, cfg, func(ctx context.Context, conn driver.Conn) error { return conn.(driver.Pinger).Ping(ctx) })
 	client.Close()
@@ -402,10 +399,16 @@ func pipeLogin(ctx context.Context, validated bool, packets []string) error {
 	return err
 }
 
-// A panic of the driver fails the check and does not end the daemon. It leaks a goroutine,
-// which is why packetValidator exists.
+// The driver allocates as many columns as the server says, which is why packetValidator exists. Its panic over too many
+// fails the check, and does not end the daemon.
 func TestMySQLDriverPanics(t *testing.T) {
-	err := pipeLogin(t.Context(), false, []string{"\x0a"})
+	port, _ := mysqlQueryServer(t, packet(1, "\xfe\xff\xff\xff\xff\xff\xff\xff\x7f"))
+	cfg := mysql.NewConfig()
+	cfg.Addr, cfg.Logger = "127.0.0.1:"+itoa(port), &mysql.NopLogger{}
+	err := mysqlLogin(t.Context(), cfg, func(ctx context.Context, conn driver.Conn) error {
+		_, err := mysqlRows(ctx, conn, "SELECT 1")
+		return err
+	})
 	if err == nil || !strings.Contains(err.Error(), "the driver failed") {
 		t.Errorf("%v; if the driver now checks lengths, remove packetValidator", err)
 	}
@@ -442,7 +445,7 @@ func FuzzMySQLServer(f *testing.F) {
 		// After some inputs both sides wait for each other.
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
-		if err := pipeLogin(ctx, true, packets); err != nil && strings.Contains(err.Error(), "the driver failed") {
+		if err := pipeLogin(ctx, packets); err != nil && strings.Contains(err.Error(), "the driver failed") {
 			t.Fatalf("%q: %v", packets, err)
 		}
 	})

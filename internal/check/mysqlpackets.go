@@ -11,10 +11,9 @@ import (
 )
 
 // packetValidator is a connection that passes the packets of a MySQL server on to the
-// driver one by one, if they are complete and valid. The driver (v1.10.1) trusts all
-// lengths: a short greeting makes it panic and leak a goroutine, and four bytes of
-// another protocol make it allocate 16 MiB. It also replaces read errors; err keeps
-// them.
+// driver one by one, if they are complete and valid. The driver (v1.11.0) trusts some
+// lengths: four bytes of another protocol make it allocate 16 MiB, and a number of
+// columns any amount. It also replaces read errors; err keeps them.
 //
 // It validates the packets of the login, the response to a ping and the first packet
 // of the response to a query. For the following ones the limits of the connection are
@@ -26,10 +25,10 @@ import (
 type packetValidator struct {
 	net.Conn             // without TLS: the driver closes it from another goroutine
 	tls      *tls.Config // nil: do not use TLS
-	onTLS    func()      // called after the handshake, before the login is sent
-	secure   *tls.Conn   // nil before the handshake
-	extra    byte        // packets that the driver has not counted
-	tlsErr   error       // why the handshake failed
+	password string
+	secure   *tls.Conn // nil before the handshake
+	extra    byte      // packets that the driver has not counted
+	tlsErr   error     // why the handshake failed
 
 	greeted    bool
 	offersTLS  bool
@@ -56,9 +55,20 @@ func (v *packetValidator) Write(p []byte) (int, error) {
 	if p[3] == 0 { // a command: the numbers start again
 		v.extra = 0
 	}
+	size := len(p)
+	if asksForKey(p) { // over TLS, the server expects the password itself
+		n := len(v.password) + 1
+		p = append([]byte{byte(n), byte(n >> 8), byte(n >> 16), p[3]}, v.password+"\x00"...)
+	}
 	p[3] += v.extra
-	return v.secure.Write(p)
+	if _, err := v.secure.Write(p); err != nil {
+		return 0, err
+	}
+	return size, nil
 }
+
+// asksForKey reports whether a packet of the login asks for the public key of sha256_password (1) or caching_sha2_password (2).
+func asksForKey(p []byte) bool { return len(p) == 5 && p[3] != 0 && (p[4] == 1 || p[4] == 2) }
 
 // clientSSL is CLIENT_SSL in the second byte of the capabilities.
 const clientSSL = 0x08
@@ -75,7 +85,6 @@ func (v *packetValidator) startTLS(login []byte) error {
 		return err
 	}
 	v.secure, v.extra = secure, 1
-	v.onTLS()
 	return nil
 }
 

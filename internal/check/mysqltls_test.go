@@ -28,6 +28,13 @@ func readPacket(c net.Conn) (payload string, number byte, err error) {
 // Over TLS the password is sent in clear text if the server requests it. The packet numbers
 // are correct before and after the login.
 func TestMySQLOverTLS(t *testing.T) {
+	for plugin, request := range map[string]string{"caching_sha2": "\x01\x04", "sha256": "\xfesha256_password\x00abcdefghijklmnopqrst\x00"} {
+		t.Run(plugin, func(t *testing.T) { logInOverTLS(t, request) })
+	}
+}
+
+// logInOverTLS runs a check against a server that answers the login with a request for the password.
+func logInOverTLS(t *testing.T, request string) {
 	cert := unknownCA.sign(t, time.Now().Add(time.Hour), "db.example.com")
 	got := make(chan string, 10)
 	port := serve(t, func(c net.Conn) {
@@ -40,7 +47,7 @@ func TestMySQLOverTLS(t *testing.T) {
 		for _, step := range []struct {
 			number   byte
 			response string
-		}{{2, "\x01\x04"}, {4, okay}, {0, okay}} {
+		}{{2, request}, {4, okay}, {0, okay}} {
 			payload, number, err := readPacket(secure)
 			if err != nil || number != step.number {
 				t.Errorf("%q has number %d, want %d: %v", payload, number, step.number, err)
