@@ -205,7 +205,7 @@ func (q inquiry) isCandidate(c Cause) bool {
 func (q inquiry) withReload(all []Sighting[Cause]) []Sighting[Cause] {
 	for _, c := range slices.Backward(q.near) {
 		isReload := c.Saw.Code == Changed || c.Saw.Code == CheckChanged
-		if !isReload || !c.Overlaps(q.outage.From, earliest(q.outage.From.Add(together), q.outage.To)) || len(all) > 0 && all[0].Saw.Host != c.Saw.Host {
+		if !isReload || !c.Overlaps(q.outage.From, earliest(q.outage.From.Add(together), q.outage.To.Add(moment))) || len(all) > 0 && all[0].Saw.Host != c.Saw.Host {
 			continue
 		}
 		if len(all) > 0 && all[0].Saw.Code == CheckFailed && c.Saw.Code == CheckChanged {
