@@ -98,7 +98,7 @@ func TestPauseOfDatabase(t *testing.T) {
 		three.Start()
 		time.Sleep(5 * time.Second)
 		paused(1)
-		want(told(), "PAUSED on server-03 since", "mysql-server on server-03 is paused", "run there: mrkmctl resume")
+		want(told(), "PAUSED on server-03 since", "mysql-server on server-03 is paused", "is done: mrkmctl resume")
 		do("resume")
 		paused(0)
 	})
