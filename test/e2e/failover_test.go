@@ -65,9 +65,23 @@ type scenario struct {
 	mails    map[string]int // how many of each are expected so far
 }
 
+// flaps reports whether the service has had its third outage. That one lasts for the rest of the test, and holds the other mails back.
+func (s *scenario) flaps(t *testing.T) bool {
+	outages := 0
+	for _, m := range slices.Concat(s.one.mails(t), s.two.mails(t)) {
+		if m.subject == "[Outage] mysql-server is down" {
+			outages++
+		}
+	}
+	return outages >= 3
+}
+
 // mail waits for one more mail of this kind on the host.
 func (s *scenario) mail(t *testing.T, h *host, kind, status string) {
 	t.Helper()
+	if s.flaps(t) {
+		return
+	}
 	key := h.name + kind + status
 	s.mails[key]++
 	h.waitMail(t, kind, status, s.mails[key])
