@@ -64,11 +64,22 @@ func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Dia
 	}
 	a := doctor.Assess(cluster)
 	d := doctor.NewDiagnosis(a.Findings(), nodes)
-	d.Needed, d.NotReady = a.Needing(c.View().Self()), a.Lacks(c.self(c.drainedAt()))
+	d.Needed, d.NotReady = doctor.Assess(withSilent(cluster, nodes)).Needing(c.View().Self()), a.Lacks(c.self(c.drainedAt()))
 	if news := a.ClusterNews(); news != nil {
 		d.Headline = news.Headline(time.Now())
 	}
 	return d
+}
+
+// withSilent returns the cluster for a gate: a host that has not measured may have died since it told its facts.
+func withSilent(cluster doctor.Cluster, nodes []doctor.Node) doctor.Cluster {
+	cluster.Hosts = slices.Clone(cluster.Hosts)
+	for i, h := range cluster.Hosts {
+		if slices.ContainsFunc(nodes, func(n doctor.Node) bool { return n.Address == h.Address && n.Silent }) {
+			cluster.Hosts[i].Unanswered = true
+		}
+	}
+	return cluster
 }
 
 // measureAll makes hosts measure. It returns their reports, and what is known of the machines of silent hosts.

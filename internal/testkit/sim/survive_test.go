@@ -171,6 +171,20 @@ func TestDrainWhileDown(t *testing.T) {
 	})
 }
 
+// TestGateJustAfterDeathOfStandby: the table still shows it as ready, and the other one has failed.
+func TestGateJustAfterDeathOfStandby(t *testing.T) {
+	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].Break()
+		time.Sleep(10 * time.Second)
+		statusText(t, c.Hosts[0])
+		c.Hosts[2].Kill()
+		if needed := diagnosis(t, c.Hosts[0]).Needed; len(needed) == 0 {
+			t.Error("the active host is not needed")
+		}
+		return c.Hosts[0]
+	})
+}
+
 // TestDrainJustAfterDeath: a voter has died, and the table does not show it yet. Its last report counts for nothing.
 func TestDrainJustAfterDeath(t *testing.T) {
 	oneActiveWith(t, withWitness, func(t *testing.T, c *sim.Cluster) *sim.Host {
