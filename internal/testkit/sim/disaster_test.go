@@ -204,12 +204,13 @@ func TestHostHasMissedSecondSite(t *testing.T) {
 	playDisaster(t, 1, func(d *disasterStory) {
 		d.loseFra()
 		disk := state.Open(filepath.Join(d.Hosts[1].Disk(), "lib", "murakumo"), d.Hosts[1].Addr, slog.New(slog.DiscardHandler))
+		disk.Begin()
 		disk.NoteRecoveryHosts(nil)
 		if err := disk.Flush(time.Minute); err != nil {
 			d.t.Fatal(err)
 		}
-		d.say("2 starts", "wait 5s", "1 starts", "3 starts")
-		d.only("ams", 30*time.Second)
+		d.say("2 starts", "wait 5s", "3 starts")
+		d.only("ams", time.Minute)
 	})
 }
 

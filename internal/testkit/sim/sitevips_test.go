@@ -169,7 +169,11 @@ func answersOnly(h *sim.Host, want netip.Addr) func() string {
 
 // TestNameStaysInTheSiteDuringAMove: between two active hosts of fra, no client gets an address that nobody will hold.
 func TestNameStaysInTheSiteDuringAMove(t *testing.T) {
-	inSites(t, []string{"fra", "ams", "ams", "fra"}, asItIs, func(t *testing.T, c *sim.Cluster) {
+	equalsWithHook := func(cfg *config.Config) {
+		cfg.Aliases = slices.Clone(cfg.Aliases)
+		cfg.Aliases[0].Priority, cfg.Duties[0].OnActivate = catalog.Backup, config.Command{"attach"}
+	}
+	inSites(t, []string{"fra", "ams", "ams", "fra"}, equalsWithHook, func(t *testing.T, c *sim.Cluster) {
 		from, ams, to := c.Hosts[0], c.Hosts[1], c.Hosts[3]
 		to.HangHooks()
 		from.Break()
