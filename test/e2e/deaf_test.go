@@ -78,10 +78,12 @@ func TestReturnBehindFirewall(t *testing.T) {
 	c := newClient(t, router)
 	c.wantAnswer(t, "the first start", one, 5*time.Second)
 	two.tableShows(t, "Standby")
+	hold(t, "all hosts exchange heartbeats, so that the first one can miss two of them", 3*time.Second, func() string { return lacks(one.mrkmctl(t, "status"), "server-03 (standby)") })
 
 	l.intruder = true
 	l.unplug(t, one)
 	c.wantAnswer(t, "the active host is cut off", two, 5*time.Second)
+	one.waitLog(t, mark{}, "no packet arrives at this machine, so it serves no client: it sends no heartbeats until it hears another node", settle)
 	run(t, "ip", "netns", "exec", one.ns, "nft", "table ip wall { chain input { type filter hook input priority 0; iifname eth0 drop; }; }")
 	l.plugAgain(t, one)
 	one.waitLog(t, mark{}, contested, time.Minute)
