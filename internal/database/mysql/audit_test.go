@@ -126,6 +126,9 @@ func TestAuditOfAccounts(t *testing.T) {
 
 // TestCloneOfMySQL: a host keeps its settings and its certificate in a copy. It does not count while it lacks the rows of a MyISAM table.
 func TestCloneOfMySQL(t *testing.T) {
+	if !isMariaDB(*program) {
+		t.Skip(needs.LeftOut + "MySQL 8.4 beside the one that -server names")
+	}
 	c := newClusterOf(t, filepath.Join(needs.Conda(t, "mysql-server-8.4"), "mysqld"), 2, 1)
 	c.Take(0)
 	c.AwaitSettled(0)

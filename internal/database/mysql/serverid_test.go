@@ -18,7 +18,7 @@ func TestServerIDOfAnotherHost(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	primary, skipping := one.Server.(testServer), two.Server.(testServer)
 	if !primary.install.maria {
-		t.Skip("MySQL skips nothing, because of replicate_same_server_id")
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does") // MySQL skips nothing, because of replicate_same_server_id
 	}
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	if x, err := primary.Examine(t.Context()); err != nil || x.Mistake.Any() {
