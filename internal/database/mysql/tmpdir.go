@@ -17,12 +17,11 @@ import (
 // has a column of type TEXT, selected or not: processlist, events, plugins and system_variables. Only what
 // informs operators may query these. MySQL keeps such tables in memory, or among its data.
 
-// keepTablesInMemory lets the other temporary tables of a session grow to 256 MB before MariaDB moves them
+// keepTablesInMemory lets the other temporary tables of a session grow to 256 MB before the server moves them
 // to tmpdir. The list of privileges grows with the accounts, and operators can have set a small limit.
 func (c *session) keepTablesInMemory(ctx context.Context) {
-	if c.maria { // the server refuses it if its options set a lower maximum
-		_ = c.exec(ctx, "SET SESSION tmp_table_size = 268435456, max_heap_table_size = 268435456")
-	}
+	// The server refuses it if its options set a lower maximum.
+	_ = c.exec(ctx, "SET SESSION tmp_table_size = 268435456, max_heap_table_size = 268435456")
 }
 
 // loadTmpdirLine returns the line of the option file that lets a replica apply without tmpdir, or "" if
