@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"murakumo/internal/testkit/needs"
 )
@@ -59,6 +60,7 @@ func TestLocked(t *testing.T) {
 			if st, err := s.Poll(t.Context()); st.Clients.Waiting != 1 {
 				return fmt.Errorf("the poll counts %+v, %v", st.Clients, err)
 			}
+			time.Sleep(150 * time.Millisecond) // InnoDB refreshes its list of transactions only if nobody has read it for 100 ms
 			found, err := s.FindHolder(t.Context())
 			if l := found.AllTables; l != nil && l.Connection == id && test.wantsLockOn == "all tables" || want.MatchString(found.Faults.String()) {
 				return nil
