@@ -12,8 +12,10 @@ import (
 const maxKernelProbes = 256
 
 // ProbeKernel connects to the gossip port of a silent node at an interval, and Life.Accepted has the
-// result. It ends at until, when the node is heard again, or when a connection is refused. Only the
+// result. It ends at until, with the next round trip of the node, or when a connection is refused. Only the
 // first call in a silence counts, so all aliases share one probe. It does not block.
+//
+// A heartbeat alone does not end the silence: a daemon that continues sends some before it has read ours.
 //
 // The connections are closed without a message. The daemons of all releases ignore such connections.
 func (g *Gossip) ProbeKernel(o catalog.Owner, every time.Duration, until time.Time) {
@@ -21,22 +23,22 @@ func (g *Gossip) ProbeKernel(o catalog.Owner, every time.Duration, until time.Ti
 	if err != nil {
 		return
 	}
-	last, first := g.heartbeats.beginProbe(o)
-	if !first {
+	began := time.Now()
+	if !g.heartbeats.beginProbe(o, began) {
 		return
 	}
 	s.kernels.try("", func() {
-		for time.Now().Before(until) && g.Life(o).Last.Equal(last) {
+		for time.Now().Before(until) && g.Life(o).Proved.Before(began) {
 			next := time.Now().Add(every)
 			// Not through the gate, which would take the result for that of an exchange.
 			c, err := g.link.Transport.DialTimeout(g.address(o).String(), every)
 			if errors.Is(err, syscall.ECONNREFUSED) { // the daemon is dead; the next one to listen there has no duty
-				g.heartbeats.noteAccepted(o, last, time.Time{})
+				g.heartbeats.noteAccepted(o, time.Time{})
 				return
 			}
 			if err == nil {
 				_ = c.Close()
-				g.heartbeats.noteAccepted(o, last, time.Now())
+				g.heartbeats.noteAccepted(o, time.Now())
 			}
 			if !sleepFor(s.ctx, time.Until(next)) {
 				return
@@ -45,23 +47,24 @@ func (g *Gossip) ProbeKernel(o catalog.Owner, every time.Duration, until time.Ti
 	})
 }
 
-// beginProbe returns when a node was heard last, and whether its kernel was not probed since.
-func (h *heartbeats) beginProbe(o catalog.Owner) (last time.Time, first bool) {
+// beginProbe reports whether the kernel of a node was not probed since its last round trip.
+func (h *heartbeats) beginProbe(o catalog.Owner, now time.Time) (first bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := h.heard[o]
-	if p == nil || p.probed.Equal(p.life.Last) {
-		return last, false
+	t := h.trips[o]
+	if t.probed.After(t.Proved) {
+		return false
 	}
-	p.probed = p.life.Last
-	return p.probed, true
+	t.probed = now
+	h.trips[o] = t
+	return true
 }
 
-// noteAccepted sets Life.Accepted, unless the node was heard after last.
-func (h *heartbeats) noteAccepted(o catalog.Owner, last, at time.Time) {
+// noteAccepted notes when the kernel of a node has accepted a connection.
+func (h *heartbeats) noteAccepted(o catalog.Owner, at time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if p := h.heard[o]; p != nil && p.life.Last.Equal(last) {
-		p.life.Accepted = at
-	}
+	t := h.trips[o]
+	t.accepted = at
+	h.trips[o] = t
 }

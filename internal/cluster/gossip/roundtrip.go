@@ -24,6 +24,8 @@ type trips struct {
 	failover.Trips
 	since time.Time // of the direct ones without a gap
 	open  []sent    // the heartbeats that it may yet echo, the oldest first
+	// probed is when the latest probe of its kernel began, and accepted when that last accepted a connection.
+	probed, accepted time.Time
 }
 
 const (

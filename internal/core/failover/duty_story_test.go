@@ -25,7 +25,7 @@ import (
 //	                                   this node, 10.0.0.2; crowded: some candidates are far
 //	other ADDR PRIORITY healthy|unhealthy [taking|active|still active|releasing|inactive] [failed] [unready]
 //	                                   [released] [deaf] [old] [plain] [stale] [relayed] [exclusive] [drained] [far] [alone]
-//	                                   [intends] [behind] [current] [company=N] [earlier]
+//	                                   [intends] [behind] [current] [company=N] [earlier] [serving]
 //	                                   another node: what it does, whether its on-activate
 //	                                   failed, whether it does not hear us, and whether its
 //	                                   file has the older form, or no hook for the alias;
@@ -194,7 +194,7 @@ func (p *dutyPlayer) command(w []string) {
 		c := &p.at.Others[i]
 		c.Priority, c.Healthy, c.Failed, c.Released = p.priority(w[2]), w[3] == "healthy", has("failed"), has("released")
 		c.Stale, c.Left, c.Exclusive, c.Drained, c.Unready = has("stale"), false, has("exclusive"), has("drained"), has("unready")
-		c.Alone, c.LagRank = has("alone"), lateness(w)
+		c.Alone, c.Serving, c.LagRank = has("alone"), has("serving"), lateness(w)
 		c.Follows, c.Chosen, c.Healthy = p.rule.Follows, p.rule.Follows && c.Healthy, c.Healthy && !has("barred")
 		c.Rank, c.Preempt = p.rank(w)
 		c.Intends, c.Current, c.Company = has("intends"), !has("behind"), companyOf(w)

@@ -105,7 +105,9 @@ func (n *modelNode) receive(f *fleet, m modelMessage) {
 		link.direct, proved = at, later(proved, at)
 		c.Echoed, c.EchoOf = echo.named, echo.sent
 	}
-	c.Heartbeat, c.Accepted = later(c.Heartbeat, proved), time.Time{}
+	if c.Heartbeat = later(c.Heartbeat, proved); !c.Accepted.After(c.Heartbeat) {
+		c.Accepted = time.Time{}
+	}
 	c.Company, c.Current = m.company, link.record.version >= m.named
 	n.absorbed = true
 }

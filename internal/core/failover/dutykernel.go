@@ -37,7 +37,7 @@ type KernelWait struct {
 // mayBeStalled reports whether a late candidate may still serve clients, and continue in a moment.
 // That is not asked for an exclusive alias: its lease decides, and the service ends with the lease.
 func (d *dutyStep) mayBeStalled(c Candidate) bool {
-	serves := c.Duty == catalog.DutyActive && c.Healthy && !c.Left && !d.hasDeparted(c)
+	serves := c.Duty == catalog.DutyActive && (c.Healthy || c.Serving) && !c.Left && !d.hasDeparted(c)
 	matters := d.patience(c) < longestStall && d.now.Sub(c.Heartbeat) < longestStall
 	return !d.rule.Exclusive && serves && matters && d.isLate(c)
 }

@@ -50,6 +50,19 @@ func TestDutyStandsStill(t *testing.T) {
 	})
 }
 
+// TestDutySendsBeforeItReads: the daemon that stood still for 2 s sends heartbeats before it has read any. They show no round
+// trip yet, and nothing moves.
+func TestDutySendsBeforeItReads(t *testing.T) {
+	oneActiveWith(t, withoutNeighbours, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		one, start := c.Hosts[0], time.Now()
+		c.Net.Pause(one.Addr, 2*time.Second)
+		c.Net.PauseReading(one.Addr, 2200*time.Millisecond)
+		time.Sleep(10 * time.Second)
+		wantTimes(t, c, start, 0, 0, 0)
+		return one
+	})
+}
+
 // TestDutyKernelDelays: only a frozen daemon delays a takeover, and only until it was silent for 3 s.
 func TestDutyKernelDelays(t *testing.T) {
 	listen := func(c *sim.Cluster, h *sim.Host) *sim.Endpoint {

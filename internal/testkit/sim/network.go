@@ -61,6 +61,7 @@ type Network struct {
 	clients   bool                     // their packets arrive at all hosts
 	gateway   bool                     // the hosts have one that answers
 	paused    map[netip.Addr]time.Time // hosts whose daemon stands still, until then
+	reads     map[netip.Addr]time.Time // hosts whose daemon reads nothing, until then
 	changed   chan struct{}            // closed and replaced whenever reachability changes
 
 	sites        map[netip.Addr]string // see Cluster.WithSites
@@ -80,6 +81,7 @@ func NewNetwork(seed uint64) *Network {
 		traffic:   make(map[netip.Addr]*Traffic),
 		received:  make(map[netip.Addr]uint64),
 		paused:    make(map[netip.Addr]time.Time),
+		reads:     make(map[netip.Addr]time.Time),
 		changed:   make(chan struct{}),
 	}
 }
@@ -244,9 +246,17 @@ func (n *Network) Pause(a netip.Addr, d time.Duration) {
 	n.paused[a] = time.Now().Add(d)
 }
 
+// PauseReading is Pause only for what a host receives.
+func (n *Network) PauseReading(a netip.Addr, d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.reads[a] = time.Now().Add(d)
+}
+
 // delayBetweenLocked is delayLocked after the end of a pause.
-func (n *Network) delayBetweenLocked(a, b netip.Addr) time.Duration {
-	return n.delayLocked() + n.distanceLocked(a, b) + max(0, time.Until(n.paused[a]), time.Until(n.paused[b]))
+func (n *Network) delayBetweenLocked(from, to netip.Addr) time.Duration {
+	pause := max(0, time.Until(n.paused[from]), time.Until(n.paused[to]), time.Until(n.reads[to]))
+	return n.delayLocked() + n.distanceLocked(from, to) + pause
 }
 
 func (n *Network) lostLocked() bool { return n.loss > 0 && n.rng.Float64() < n.loss }
