@@ -11,7 +11,7 @@ import (
 func (s *step) polled(status database.Status) {
 	hasEnded := !status.Up || status.RunID != s.Server.RunID
 	if s.Phase == Primary && s.Server.Up && hasEnded {
-		s.Process.PrimaryEndedAt = s.now
+		s.notePrimaryEnded()
 	}
 	s.applyStatus(status)
 	s.Polls.Failures, s.Polls.Error = 0, ""
@@ -23,6 +23,10 @@ func (s *step) polled(status database.Status) {
 	s.trackRole()
 	s.trackTrail()
 	s.advanceWatermark()
+}
+
+func (s *step) notePrimaryEnded() {
+	s.Process.PrimaryEndedAt, s.Process.PrimarySeenAt = s.now, s.Polls.PolledAt
 }
 
 // pollFailed counts a poll without a response. For a while, the server may only be busy.

@@ -31,7 +31,7 @@ func (s *step) trackShutdown() {
 
 // completeShutdown stops the server without waiting for its clients.
 func (s *step) completeShutdown() {
-	s.Process.PrimaryEndedAt = s.now
+	s.notePrimaryEnded()
 	s.stop()
 }
 

@@ -92,8 +92,8 @@ type ProcessState struct {
 	// AlertedTimeline identifies the primary of the last AlertOrphanedCommits.
 	AlertedTimeline uint64
 	// PrimaryEndedAt is when a poll last showed that the server had ended as the primary, without an
-	// order of the daemon. It is only for operators.
-	PrimaryEndedAt time.Time
+	// order of the daemon. PrimarySeenAt is the poll before. Both are only for operators.
+	PrimaryEndedAt, PrimarySeenAt time.Time
 	// PrimaryFault is why this host has stopped being the primary, until its server answers again.
 	// The halt that follows may have to kill that server.
 	PrimaryFault string

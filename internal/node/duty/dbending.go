@@ -52,7 +52,7 @@ func (w *endingWatcher) run(ctx context.Context) {
 		s := w.runner.State()
 		if at := s.Process.PrimaryEndedAt; !at.Equal(endedAt) {
 			endedAt = at
-			w.explain(ctx, older, at)
+			w.explain(ctx, older, s.Process.PrimarySeenAt, at)
 			older, newer = nil, nil
 			continue
 		}
@@ -81,8 +81,8 @@ func mark(ctx context.Context, server database.Traceable) explainer {
 	return server.MarkLog(ctx)
 }
 
-// explain records why the server has ended at a time, if anything says it.
-func (w *endingWatcher) explain(ctx context.Context, since explainer, at time.Time) {
+// explain records why the server has ended between two polls, if anything says it.
+func (w *endingWatcher) explain(ctx context.Context, since explainer, seenAt, at time.Time) {
 	if since == nil {
 		return
 	}
@@ -95,7 +95,7 @@ func (w *endingWatcher) explain(ctx context.Context, since explainer, at time.Ti
 	p := dbreport.ProblemOfEnding(w.name, ending, at)
 	w.latest.Store(&p)
 	w.Log.Warn("database: the server of the primary has ended", "alias", w.name, "reason", ending.Reason, "problem", p.Code)
-	w.Journal.Add(journal.ServerEnding(p))
+	w.Journal.Add(journal.ServerEnding(p, seenAt))
 }
 
 // noteStep wakes the watcher, and forgets the ending once the server works again. It never blocks.

@@ -270,7 +270,7 @@ func (c *causes) readProblem(e Entry) {
 	case ServerEnded: // the code of its row is that of the cause
 		ended := c.of(e, sighting.Code(e.Cause.Code), e.Arguments["detail"])
 		ended.Product = e.Arguments["product"]
-		c.add(ended, e, 0)
+		c.add(ended, e, e.Unnoticed)
 	case Tried, Tested:
 		what.Code, what.Problem = harms[e.Status], string(problem.Unreached.Code)
 		what.Host, what.Other, what.Detail = e.Peer, c.host, e.Error

@@ -84,10 +84,10 @@ func troubleEntry(p problem.Problem, w problem.Words, now time.Time) Entry {
 	}
 }
 
-// ServerEnding returns the entry for the problem of a server that has ended.
-func ServerEnding(p problem.Problem) Entry {
+// ServerEnding returns the entry for the problem of a server that has ended. It last answered at seenAt.
+func ServerEnding(p problem.Problem, seenAt time.Time) Entry {
 	e := troubleEntry(p, p.Words("this host", ""), p.Since)
-	e.Event = ServerEnded
+	e.Event, e.Unnoticed = ServerEnded, p.Since.Sub(seenAt).Seconds()
 	return e
 }
 
