@@ -138,8 +138,9 @@ func (s *site) write() {
 // expectRows expects that the client finds exactly its rows.
 func (s *site) expectRows() {
 	s.t.Helper()
-	if got := strings.Fields(s.host("client").await(s.product.list)); fmt.Sprint(got) != fmt.Sprint(s.rows) {
-		s.t.Fatalf("the client finds the rows %v, want %v", got, s.rows)
+	want := slices.Sorted(slices.Values(s.rows))
+	if got := strings.Fields(s.host("client").await(s.product.list)); fmt.Sprint(got) != fmt.Sprint(want) {
+		s.t.Fatalf("the client finds the rows %v, want %v", got, want)
 	}
 }
 
