@@ -126,6 +126,9 @@ func (cm *comparison) find(ctx context.Context, c *session, st database.Status) 
 	if written.Any() || isSearching != nil || !st.HasErrant(database.History{GTIDSet: primary.explained()}) {
 		return written, nil
 	}
+	if uuid, err := c.sharedUUID(ctx); uuid != "" || err != nil {
+		return nil, err // the primary's own transactions would pass for writes on this replica
+	}
 	search, err := newWriteSearch(ctx, c, st.OwnServerID, primary.explained())
 	if err == nil && search.count > 0 {
 		cm.startSearch(search, st)

@@ -154,14 +154,23 @@ var onlySets = regexp.MustCompile(`(?i)^(\s*SET\s[^;]*;?)+\s*$`)
 // could not be told apart. MySQL accepts such a source because of replicate_same_server_id, see
 // requirements.
 func (rd *readiness) checkUUID(ctx context.Context, c *session) (problem.Faults, error) {
+	uuid, err := c.sharedUUID(ctx)
+	if uuid == "" {
+		return nil, err
+	}
+	return rd.uuidFault("its source has the server_uuid " + uuid + ", too"), nil
+}
+
+// sharedUUID returns the server_uuid of a MySQL replica if its source has the same one, and otherwise "".
+func (c *session) sharedUUID(ctx context.Context) (string, error) {
 	r, err := c.replicaStatus(ctx)
 	if err != nil || r["Source_UUID"] == "" {
-		return nil, err
+		return "", err
 	}
 	if own, err := c.row(ctx, "SELECT @@global.server_uuid"); err != nil || own[0] != r["Source_UUID"] {
-		return nil, err
+		return "", err
 	}
-	return rd.uuidFault("its source has the server_uuid " + r["Source_UUID"] + ", too"), nil
+	return r["Source_UUID"], nil
 }
 
 // uuidFault returns the fault that two hosts have one server_uuid.

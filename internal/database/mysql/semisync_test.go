@@ -256,21 +256,7 @@ func TestForeignReplica(t *testing.T) {
 		}
 		return
 	}
-
-	t.Log("the host was cloned with auto.cnf of the primary")
-	kill(t, s)
-	if out, err := needs.Command("cp", "-a", filepath.Join(one.Server.(testServer).DataDir, "auto.cnf"), s.DataDir).CombinedOutput(); err != nil {
-		t.Fatal(err, string(out))
-	}
-	two.Start()
-	if err := needs.Poll(func() error {
-		if why := two.Runner.State().Unready(two.Runner.Config); !strings.Contains(why, "delete "+filepath.Join(s.DataDir, "auto.cnf")) {
-			return errors.New(why)
-		}
-		return nil
-	}); err != nil {
-		t.Error(err)
-	}
+	playClonedUUID(t, c)
 }
 
 // TestWrittenReplica: somebody has written on a replica of MariaDB, as root can. The replica confirms the next transaction and
