@@ -84,8 +84,10 @@ func table(faults []*fault, names []string, trials []*trial) string {
 			outages = append(outages, outageText(c.median(), c.worst()))
 			survivals = append(survivals, c.survivals())
 			moves = append(moves, c.moves())
-			medians[i] += c.median() / forms[f.number]
-			worsts[i] += c.worst() / forms[f.number]
+			if !f.isTested { // keepalived has nothing like a client-check
+				medians[i] += c.median() / forms[f.number]
+				worsts[i] += c.worst() / forms[f.number]
+			}
 		}
 		row([]string{fmt.Sprint(f.number), f.title}, outages, survivals, moves)
 	}
