@@ -59,10 +59,10 @@ func pack(t *testing.T, version, format, arch string) string {
 	return one(t, dir+"/*."+format)
 }
 
-// build builds the package of a version from a folder.
-func build(t *testing.T, source, version, format, arch, to string) {
+// build builds the package of a version from a folder, with further variables of make.
+func build(t *testing.T, source, version, format, arch, to string, variables ...string) {
 	t.Helper()
-	run(t, source, "package", "VERSION="+version, "ARCHES="+arch, "FORMATS="+format, "BIN="+filepath.Join(to, "bin"), "PACKAGES="+to)
+	run(t, source, append(variables, "package", "VERSION="+version, "ARCHES="+arch, "FORMATS="+format, "BIN="+filepath.Join(to, "bin"), "PACKAGES="+to)...)
 }
 
 // run runs make, with little compression.

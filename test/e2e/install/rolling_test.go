@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,11 +59,16 @@ var products = []product{{
 // release then runs with the files of another, for longer than a takeover needs.
 const unpacked = 15 * time.Second
 
-// lastPackage returns the package of the last release.
+// lastPackage returns the package of the last release. Its Makefile can name a version of nfpm that the cache lacks.
 func lastPackage(t *testing.T) string {
 	t.Helper()
 	last := compat.Last()
-	return one(t, once(t, last.Name, func(dir string) { build(t, last.Source(t), "v"+last.Name, "deb", "amd64", dir) })+"/*.deb")
+	tools, _ := filepath.Glob(needs.Cache + "/tools/nfpm-v*[0-9]")
+	if len(tools) == 0 {
+		t.Fatal("the cache has no nfpm: run make deps")
+	}
+	dir := once(t, last.Name, func(dir string) { build(t, last.Source(t), "v"+last.Name, "deb", "amd64", dir, "NFPM="+tools[0]) })
+	return one(t, dir+"/*.deb")
 }
 
 // TestRollingUpgrade: three hosts with a database get the present package in place of that of the last release, one after the other,
