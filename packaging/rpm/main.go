@@ -6,12 +6,15 @@ package main
 
 import (
 	"bytes"
+	"crypto/md5"
+	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 )
 
 func main() {
@@ -33,7 +36,9 @@ func main() {
 const (
 	filesSHA256  = 5092
 	headerSHA256 = 273
+	headerSHA1   = 269
 	size         = 1000 // of the header and the files
+	wholeMD5     = 1004 // of the same
 )
 
 // compress returns a package with the same files. It is a lead of 96 bytes, two headers, and the files.
@@ -47,12 +52,17 @@ func compress(rpm []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cmd, err)
 	}
-	sum := func(data []byte) []byte { return fmt.Appendf(nil, "%x", sha256.Sum256(data)) }
+	if err := set(h, filesSHA256, fmt.Appendf(nil, "%x", sha256.Sum256(files))); err != nil {
+		return nil, err
+	}
+	whole := slices.Concat(h, files)
+	sum := md5.Sum(whole)
 	err = errors.Join(
-		set(h, filesSHA256, sum(files)),
-		set(signatures, headerSHA256, sum(h)),
-		set(signatures, size, binary.BigEndian.AppendUint32(nil, uint32(len(h)+len(files)))))
-	return append(rpm[:begin+len(h):begin+len(h)], files...), err
+		set(signatures, headerSHA256, fmt.Appendf(nil, "%x", sha256.Sum256(h))),
+		set(signatures, headerSHA1, fmt.Appendf(nil, "%x", sha1.Sum(h))),
+		set(signatures, size, binary.BigEndian.AppendUint32(nil, uint32(len(whole)))),
+		set(signatures, wholeMD5, sum[:]))
+	return slices.Concat(rpm[:begin], whole), err
 }
 
 // header returns the header at the beginning of data: 16 bytes, an index with 16 bytes for each value, and the values.
