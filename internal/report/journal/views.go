@@ -250,6 +250,9 @@ func (v *views) readRelease(e Entry) {
 	if from.Before(e.Time) {
 		v.of(availability.Service, e.Alias).Views.Insert(sighting.Claim{State: availability.Down, Weight: sighting.FirstHand, Certain: true}, from, e.Time)
 	}
+	if e.Cause.Is(cause.Stopping) { // no look follows, however long its hook runs
+		v.of(availability.Service, e.Alias).Views.Cut(e.Time)
+	}
 }
 
 // readDuty takes what a daemon without states has recorded of its own duty. Other times stay unknown.

@@ -55,6 +55,20 @@ const (
 
 func (f form) String() string { return [...]string{"vip", "exclusive", "activity-check"}[f] }
 
+// TestStopWithHookIsAnOutage: the time in which a stopping daemon runs on-inactivate counts, also with its own journal.
+func TestStopWithHookIsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const withHooks = 2
+		o := newOutages(t, withLease, withHooks)
+		defer o.Stop()
+		time.Sleep(settled)
+		active := o.Hosts[slices.IndexFunc(o.Hosts, func(h *sim.Host) bool { return h.Addr == o.holders()[0] })]
+		o.try((*trial).daemonStopped, active, nil, settled)
+		o.settle()
+		o.ask(nil)
+	})
+}
+
 // injected is a fault, with the reasons that are true of it.
 type injected struct {
 	host     *sim.Host // nil: all
