@@ -203,7 +203,7 @@ func TestFullForClients(t *testing.T) {
 		idle = append(idle, start(t, t, "idle", filepath.Join(d.dir, fmt.Sprint("idle", i, ".log")), in(two.ns, "sh", "-c",
 			`until psql -XqU app -h "$0" -p 6432 postgres -c 'SELECT pg_sleep(600)'; do sleep 0.1; done`, vip)))
 	}
-	t.Log(one.says(t, two.name+" cannot reach db … SQLSTATE 08P01", "status"))
+	t.Log(one.says(t, "db is DOWN … SQLSTATE 08P01", "status"))
 	for _, p := range idle {
 		p.kill()
 	}
@@ -211,8 +211,8 @@ func TestFullForClients(t *testing.T) {
 	reload(", 6432", "")
 	proven(first)
 	d.servers[0].query(t, "ALTER ROLE app CONNECTION LIMIT 0")
-	t.Log(one.says(t, two.name+" cannot reach db … SQLSTATE 53300: too many connections", "status"))
-	one.says(t, "degraded for … SQLSTATE 08P01 … too many connections", "why", "db", "--since", "1h", "--story")
+	t.Log(one.says(t, "db is DOWN … SQLSTATE 53300: too many connections", "status"))
+	one.says(t, "db is down, since … SQLSTATE 08P01 … too many connections", "why", "db", "--since", "1h", "--story")
 	if d.observer.holder() != one {
 		t.Error("the primary has moved")
 	}
