@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/testkit/needs"
 )
 
-// playClonedUUID gives the stopped replica the auto.cnf of the primary. The advice names that file, also when
+// playClonedUUID copies the auto.cnf of the primary to the stopped replica. The advice names that file, also when
 // transactions with that UUID arrive, and it helps.
 func playClonedUUID(t *testing.T, c *servertest.Cluster) {
 	one, two := c.Hosts[0], c.Hosts[1]
