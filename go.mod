@@ -5,11 +5,11 @@ go 1.27.0
 require (
 	github.com/alecthomas/kong v1.17.0
 	github.com/anishathalye/porcupine v1.3.1
-	github.com/aws/aws-sdk-go-v2 v1.52.1
+	github.com/aws/aws-sdk-go-v2 v1.52.2
 	github.com/aws/aws-sdk-go-v2/config v1.34.9
 	github.com/aws/aws-sdk-go-v2/credentials v1.22.9
-	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.23
-	github.com/aws/smithy-go v1.35.0
+	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.24
+	github.com/aws/smithy-go v1.35.1
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/goccy/go-yaml v1.19.2
@@ -38,15 +38,15 @@ require (
 
 require (
 	filippo.io/edwards25519 v1.2.0 // indirect
-	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.26 // indirect
-	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.26 // indirect
-	github.com/aws/aws-sdk-go-v2/internal/v4a v1.5.26 // indirect
-	github.com/aws/aws-sdk-go-v2/service/internal/accept-encoding v1.13.36 // indirect
-	github.com/aws/aws-sdk-go-v2/service/internal/presigned-url v1.14.26 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/configsources v1.5.27 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/endpoints/v2 v2.8.27 // indirect
+	github.com/aws/aws-sdk-go-v2/internal/v4a v1.5.27 // indirect
+	github.com/aws/aws-sdk-go-v2/service/internal/accept-encoding v1.13.37 // indirect
+	github.com/aws/aws-sdk-go-v2/service/internal/presigned-url v1.14.27 // indirect
 	github.com/aws/aws-sdk-go-v2/service/signin v1.16.9 // indirect
-	github.com/aws/aws-sdk-go-v2/service/sso v1.41.9 // indirect
-	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.46.9 // indirect
-	github.com/aws/aws-sdk-go-v2/service/sts v1.57.9 // indirect
+	github.com/aws/aws-sdk-go-v2/service/sso v1.41.10 // indirect
+	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.46.10 // indirect
+	github.com/aws/aws-sdk-go-v2/service/sts v1.57.10 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/google/btree v1.1.3 // indirect

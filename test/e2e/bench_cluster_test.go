@@ -187,7 +187,7 @@ func (b *benchCluster) logSince(begin time.Time) string {
 	for _, h := range b.hosts {
 		journal, _ := needs.Command("journalctl", "--directory", h.StoredPath("/var/log/journal"), "--utc", "--quiet",
 			"--no-hostname", "--output=short-iso-precise", fmt.Sprint("--since=@", begin.Unix())).CombinedOutput()
-		server, _ := os.ReadFile(h.StoredPath("/var/log/postgresql/postgresql-15-main.log")) // Patroni uses the journal
+		server, _ := os.ReadFile(h.StoredPath("/var/log/postgresql/postgresql-17-main.log")) // Patroni uses the journal
 		all = append(all, parseLog(h.Name, string(journal), "2006-01-02T15:04:05.000000-0700")...)
 		all = append(all, parseLog(h.Name, string(server), "2006-01-02 15:04:05.000 MST")...)
 	}
@@ -209,7 +209,7 @@ type logEntry struct {
 // logNoise matches what the server tells the clients, which try again all the time, what it logs
 // at each start and reload, and the programs of a boot.
 var logNoise = regexp.MustCompile(` postgres@|listening on|parameter "|HINT:|STATEMENT:|waiting for WAL|` +
-	`postgresql@15-main\[\d+\]: \d|systemd-logind|dbus-daemon|Journal \(|spent on flushing`)
+	`postgresql@17-main\[\d+\]: \d|systemd-logind|dbus-daemon|Journal \(|spent on flushing`)
 
 // parseLog returns the lines that begin with a time, without the noise.
 func parseLog(host, log, layout string) (entries []logEntry) {

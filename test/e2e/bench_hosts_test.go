@@ -12,7 +12,7 @@ import (
 	"murakumo/test/e2e/container"
 )
 
-const benchDataDir = "/var/lib/postgresql/15/main"
+const benchDataDir = "/var/lib/postgresql/17/main"
 
 // benchSettings are all that differs from Debian's postgresql.conf.
 const benchSettings = "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 1GB\n"
@@ -59,12 +59,12 @@ func newBenchData(t *testing.T) *lossyDisk {
 	run(t, "cp", "-a", "/var/lib/postgresql", "/var/lib/etcd", "/var/lib/systemd", k.root())
 	h := &benchHost{dataHost: &dataHost{systemd: &systemd{container.Start(t, "data")}}, disk: k}
 	h.mountDisk(t)
-	h.sh(t, fmt.Sprintf(`pg_ctlcluster --skip-systemctl-redirect 15 main start -o '%s'
+	h.sh(t, fmt.Sprintf(`pg_ctlcluster --skip-systemctl-redirect 17 main start -o '%s'
 		sudo -u postgres pgbench --initialize --quiet --scale %d postgres
 		sudo -u postgres psql -c 'CREATE TABLE numbers (n int PRIMARY KEY)'
-		pg_ctlcluster --skip-systemctl-redirect 15 main stop`, hasty, max(1, *benchMegabytes/megabytesPerScale)))
-	write(t, h.Path("/etc/postgresql/15/main/conf.d/bench.conf"), benchSettings, 0o644)
-	h.sh(t, "systemctl start postgresql@15-main; systemctl stop postgresql@15-main") // records the usual wal_level
+		pg_ctlcluster --skip-systemctl-redirect 17 main stop`, hasty, max(1, *benchMegabytes/megabytesPerScale)))
+	write(t, h.Path("/etc/postgresql/17/main/conf.d/bench.conf"), benchSettings, 0o644)
+	h.sh(t, "systemctl start postgresql@17-main; systemctl stop postgresql@17-main") // records the usual wal_level
 	h.PowerOff()
 	k.sync(t)
 	must(t, k.unmount())
@@ -86,8 +86,8 @@ func newBenchHost(t *testing.T, l *lab, number int, data *lossyDisk) *benchHost 
 	}}
 	h.mountDisk(t)
 	h.plug(t)
-	write(t, h.Path("/etc/postgresql/15/main/conf.d/bench.conf"), benchSettings, 0o644)
-	write(t, h.Path("/etc/postgresql/15/main/pg_hba.conf"), benchAccess, 0o644)
+	write(t, h.Path("/etc/postgresql/17/main/conf.d/bench.conf"), benchSettings, 0o644)
+	write(t, h.Path("/etc/postgresql/17/main/pg_hba.conf"), benchAccess, 0o644)
 	if number > 1 {
 		h.sh(t, "sudo -u postgres touch "+benchDataDir+"/standby.signal")
 	}

@@ -38,15 +38,15 @@ func (murakumoTool) install(t *testing.T, h *benchHost) []string {
 	write(t, h.Path("/etc/murakumo.yml"), fmt.Sprintf(murakumoBenchFile, h.addr, h.Name, vip, benchDataDir), 0o600)
 	h.sh(t, "ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script")
 	h.sh(t, "systemctl disable murakumo")
-	return []string{"postgresql", "postgresql@15-main", "murakumo"}
+	return []string{"postgresql", "postgresql@17-main", "murakumo"}
 }
 
 // found lets the replicas follow first: Murakumo would not trust a mere copy of the disk.
 func (murakumoTool) found(t *testing.T, hosts []*benchHost) {
-	hosts[0].sh(t, "systemctl start postgresql@15-main")
+	hosts[0].sh(t, "systemctl start postgresql@17-main")
 	for _, h := range hosts[1:] {
 		h.sh(t, fmt.Sprintf(`echo "primary_conninfo = 'host=%s user=postgres'" >>%s/postgresql.auto.conf
-			systemctl start postgresql@15-main`, hosts[0].addr, benchDataDir))
+			systemctl start postgresql@17-main`, hosts[0].addr, benchDataDir))
 	}
 	until(t, "both replicas follow", benchLimit, func() string {
 		return want(hosts[0].psql("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"), "2")
@@ -82,13 +82,13 @@ ETCD_INITIAL_CLUSTER=pg-1=http://10.0.0.11:2380,pg-2=http://10.0.0.12:2380,pg-3=
 	vipManagerBenchFile = `VIP_IP=%s
 VIP_MASK=24
 VIP_IFACE=eth0
-VIP_KEY=/service/15-main/leader
+VIP_KEY=/service/17-main/leader
 VIP_HOST=%s
 VIP_TYPE=etcd
 VIP_ENDPOINT=%s
 `
 	// Murakumo sets wal_keep_size by itself, so Patroni gets it, too.
-	patroniBenchFile = `scope: 15-main
+	patroniBenchFile = `scope: 17-main
 name: %s
 etcd: {hosts: "10.0.0.11:2379,10.0.0.12:2379,10.0.0.13:2379"}
 restapi: {listen: "%[2]s:8008", connect_address: "%[2]s:8008"}
@@ -101,9 +101,9 @@ postgresql:
   connect_address: "%[2]s:5432"
   use_unix_socket: true
   data_dir: %[3]s
-  bin_dir: /usr/lib/postgresql/15/bin
-  config_dir: /etc/postgresql/15/main
-  pgpass: /var/lib/postgresql/15-main.pgpass
+  bin_dir: /usr/lib/postgresql/17/bin
+  config_dir: /etc/postgresql/17/main
+  pgpass: /var/lib/postgresql/17-main.pgpass
   authentication: {replication: {username: postgres}, superuser: {username: postgres}}
   parameters: {unix_socket_directories: /var/run/postgresql}
 `

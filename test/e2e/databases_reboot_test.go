@@ -39,9 +39,9 @@ type debianServer struct {
 
 var debianPostgres = &debianServer{
 	client: &cluster{},
-	block:  "postgres: {data: /var/lib/postgresql/15/main, key: auth-key}",
-	unit:   "postgresql@15-main",
-	configure: `cd /etc/postgresql/15/main; echo 'host all all 10.0.0.0/24 trust' >>pg_hba.conf
+	block:  "postgres: {data: /var/lib/postgresql/17/main, key: auth-key}",
+	unit:   "postgresql@17-main",
+	configure: `cd /etc/postgresql/17/main; echo 'host all all 10.0.0.0/24 trust' >>pg_hba.conf
 		printf "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n" >conf.d/test.conf`,
 	create: `runuser -u postgres -- psql -c 'CREATE TABLE numbers (n int PRIMARY KEY)'`,
 	rows:   `runuser -u postgres -- psql -Atc 'SELECT n FROM numbers'`,

@@ -34,7 +34,7 @@ func TestExamples(t *testing.T) {
 		"ec2":        (*example).cloud,
 		"gateway":    (*example).internet,
 		"mariadb":    (*example).earlyRestart,
-		"postgresql": (*example).olderPostgres,
+		"postgresql": nil,
 		"redis":      nil,
 		"service":    nil,
 		"web":        nil,
@@ -227,13 +227,6 @@ func (x *example) copiedUndisturbed(t *testing.T) {
 	log := x.hosts["server-02"].try("journalctl --no-pager -u mariadb")
 	if strings.Contains(log, "A new tablespace will be created") || !strings.Contains(log, "ready for connections") {
 		t.Errorf("a server has started during the copy:\n%s", log)
-	}
-}
-
-// olderPostgres puts the files where the version of the hosts has them.
-func (x *example) olderPostgres(t *testing.T) {
-	for _, h := range x.hosts {
-		h.run(t, "sh", "-ec", "cd /etc/postgresql; cp -r 17/* 15; rm -r 17; sed -i s,postgresql/17/,postgresql/15/, /etc/murakumo.yml")
 	}
 }
 

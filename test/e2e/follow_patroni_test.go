@@ -88,8 +88,8 @@ func TestFollowPatroniWithoutServer(t *testing.T) {
 	}
 	primary.awaitNoProblem(t)
 
-	resume := primary.stall(t, "/usr/lib/postgresql/15/bin/postgres")
-	primary.sh(t, "kill -QUIT $(head -1 /var/lib/postgresql/15/main/postmaster.pid)")
+	resume := primary.stall(t, "/usr/lib/postgresql/17/bin/postgres")
+	primary.sh(t, "kill -QUIT $(head -1 /var/lib/postgresql/17/main/postmaster.pid)")
 	primary.awaitNoneChosen(t, "/health: status 503")
 	primary.sh(t, "curl -fsS http://127.0.0.1:8008/primary")
 	if wrong := contains(insert(), "Connection refused") + contains(primary.try("ip addr"), followVIP); wrong != "" {
@@ -210,7 +210,7 @@ var acceptsWrites = regexp.MustCompile(`(?m)^(\S+ \S+ \S+) .*database system is 
 // promotion returns when the server of a host last began to accept writes, by its log. All hosts have one clock.
 func (h *dataHost) promotion(t *testing.T) (at time.Time) {
 	t.Helper()
-	log, _ := os.ReadFile(h.Path("/var/log/postgresql/postgresql-15-main.log"))
+	log, _ := os.ReadFile(h.Path("/var/log/postgresql/postgresql-17-main.log"))
 	for _, line := range acceptsWrites.FindAllSubmatch(log, -1) {
 		var err error
 		at, err = time.Parse("2006-01-02 15:04:05.000 MST", string(line[1]))

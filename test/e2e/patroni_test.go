@@ -95,7 +95,7 @@ func (h *dataHost) expectRows(t *testing.T, w *writers) {
 }
 
 // patroniFile is Debian's template, with synchronous replication. Its arguments are the name and the address of the host.
-const patroniFile = `scope: 15-main
+const patroniFile = `scope: 17-main
 name: %s
 etcd: {hosts: ["10.0.0.11:2379"]}
 restapi: {listen: "%[2]s:8008", connect_address: "%[2]s:8008"}
@@ -115,12 +115,12 @@ postgresql:
   listen: "*:5432"
   connect_address: "%[2]s:5432"
   use_unix_socket: true
-  data_dir: /var/lib/postgresql/15/main
-  bin_dir: /usr/lib/postgresql/15/bin
-  config_dir: /etc/postgresql/15/main
-  pgpass: /var/lib/postgresql/15-main.pgpass
+  data_dir: /var/lib/postgresql/17/main
+  bin_dir: /usr/lib/postgresql/17/bin
+  config_dir: /etc/postgresql/17/main
+  pgpass: /var/lib/postgresql/17-main.pgpass
   authentication: {replication: {username: replicator, password: of-this-test}, superuser: {username: postgres, password: ""}}
-  parameters: {unix_socket_directories: /var/run/postgresql/, logging_collector: "on", log_directory: /var/log/postgresql, log_filename: postgresql-15-main.log}
+  parameters: {unix_socket_directories: /var/run/postgresql/, logging_collector: "on", log_directory: /var/log/postgresql, log_filename: postgresql-17-main.log}
 `
 
 const patronictl = "patronictl -c /etc/patroni/config.yml "
@@ -132,9 +132,9 @@ func startPatroni(t *testing.T, hosts []*dataHost) {
 	hosts[0].sh(t, "systemctl start etcd")
 	for i, h := range hosts {
 		write(t, h.Path("/etc/patroni/config.yml"), fmt.Sprintf(patroniFile, h.Name, h.addr), 0o644)
-		write(t, h.Path("/etc/default/vip-manager"), fmt.Sprintf("VIP_IP=%s\nVIP_MASK=24\nVIP_IFACE=eth0\nVIP_KEY=/service/15-main/leader\nVIP_HOST=%s\n"+
+		write(t, h.Path("/etc/default/vip-manager"), fmt.Sprintf("VIP_IP=%s\nVIP_MASK=24\nVIP_IFACE=eth0\nVIP_KEY=/service/17-main/leader\nVIP_HOST=%s\n"+
 			"VIP_TYPE=etcd\nVIP_ENDPOINT=http://10.0.0.11:2379\n", vip, h.Name), 0o644)
-		h.sh(t, "pg_dropcluster 15 main; systemctl enable --now patroni vip-manager")
+		h.sh(t, "pg_dropcluster 17 main; systemctl enable --now patroni vip-manager")
 		if i == 0 {
 			h.wait(t, "Patroni has a leader", func() string { return want(h.psql("SELECT count(*) FROM pg_roles WHERE rolname = 'replicator'"), "1") })
 		}
@@ -179,7 +179,7 @@ func TestPatroni(t *testing.T) {
 	w := l.writeRows(t, &cluster{}, nil)
 	w.goOn(t, "with Patroni", time.Now())
 	for _, h := range hosts { // a copy would have other files
-		h.sh(t, "ln /var/lib/postgresql/15/main/PG_VERSION /var/lib/postgresql/first")
+		h.sh(t, "ln /var/lib/postgresql/17/main/PG_VERSION /var/lib/postgresql/first")
 	}
 
 	begin := time.Now()
@@ -198,7 +198,7 @@ func TestPatroni(t *testing.T) {
 	for _, h := range replicas {
 		commands = stop
 		next(1, h)
-		h.wait(t, "systemd runs the server", func() string { return want(h.try("systemctl is-active postgresql@15-main"), "active\n") })
+		h.wait(t, "systemd runs the server", func() string { return want(h.try("systemctl is-active postgresql@17-main"), "active\n") })
 		settled(t, hosts)
 	}
 	next(1, leader)
@@ -243,7 +243,7 @@ func TestPatroni(t *testing.T) {
 	})
 	leader.expectRows(t, w)
 	for _, h := range hosts {
-		h.sh(t, "test /var/lib/postgresql/15/main/PG_VERSION -ef /var/lib/postgresql/first")
+		h.sh(t, "test /var/lib/postgresql/17/main/PG_VERSION -ef /var/lib/postgresql/first")
 	}
 	if len(commands) > 0 {
 		t.Errorf("not tried: %q", commands)

@@ -15,10 +15,10 @@ func TestPostgresAccess(t *testing.T) {
 	parallel(t)
 	hosts := newDataHosts(t, newLab(t))
 	first, second, third := hosts[0], hosts[1], hosts[2]
-	const folder = "/etc/postgresql/15/main/"
+	const folder = "/etc/postgresql/17/main/"
 	for _, h := range hosts {
 		write(t, h.Path("/etc/murakumo.yml"), fmt.Sprintf("auth-key: a key for this test\nhost: %s, %s\ninitial-nodes: 10.0.0.11, 10.0.0.12\narbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13]}\n"+
-			"alias: {name: db, vip: %s/24, postgres: {data: /var/lib/postgresql/15/main, key: auth-key}}\n", h.addr, h.Name, vip), 0o600)
+			"alias: {name: db, vip: %s/24, postgres: {data: /var/lib/postgresql/17/main, key: auth-key}}\n", h.addr, h.Name, vip), 0o600)
 		write(t, h.Path(folder+"conf.d/test.conf"), "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n", 0o644)
 		h.sh(t, "systemctl enable --now postgresql murakumo")
 	}

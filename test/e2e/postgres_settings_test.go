@@ -15,10 +15,10 @@ func TestPostgresSettings(t *testing.T) {
 	parallel(t)
 	l := newLab(t)
 	hosts := newDataHosts(t, l)
-	const folder = "/etc/postgresql/15/main/"
+	const folder = "/etc/postgresql/17/main/"
 	for _, h := range hosts {
 		write(t, h.Path("/etc/murakumo.yml"), fmt.Sprintf("auth-key: a key for this test\nhost: %s, %s\ninitial-nodes: 10.0.0.11, 10.0.0.12\narbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13]}\n"+
-			"alias: {name: db, vip: %s/24, postgres: {data: /var/lib/postgresql/15/main, key: auth-key}}\n", h.addr, h.Name, vip), 0o600)
+			"alias: {name: db, vip: %s/24, postgres: {data: /var/lib/postgresql/17/main, key: auth-key}}\n", h.addr, h.Name, vip), 0o600)
 		write(t, h.Path(folder+"conf.d/test.conf"), "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n", 0o644)
 		write(t, h.Path(folder+"pg_hba.conf"), "local all all peer\nhost all all 10.0.0.0/24 trust\n", 0o644)
 	}
@@ -41,7 +41,7 @@ func TestPostgresSettings(t *testing.T) {
 		for _, h := range hosts {
 			const started = "SELECT 'at', pg_postmaster_start_time()"
 			before := h.psql(started)
-			h.try("systemctl stop postgresql@15-main")
+			h.try("systemctl stop postgresql@17-main")
 			h.wait(t, "the daemon starts the server", func() string {
 				now := h.psql(started)
 				return want(fmt.Sprint(now != before && strings.HasPrefix(now, "at|")), "true")
@@ -50,7 +50,7 @@ func TestPostgresSettings(t *testing.T) {
 	}
 
 	t.Log("only the primary has a locale, a library and two settings")
-	const library = "/usr/lib/postgresql/15/lib/pg_trgm.so"
+	const library = "/usr/lib/postgresql/17/lib/pg_trgm.so"
 	first.sh(t, `sudo -u postgres psql -c "CREATE DATABASE app TEMPLATE template0 ENCODING UTF8 LOCALE 'de_DE.UTF-8'" -c 'CREATE EXTENSION pg_trgm'
 		printf "archive_command = 'true password'\njit = off\n" >`+folder+"conf.d/own.conf")
 	for _, h := range hosts[1:] {

@@ -40,9 +40,9 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 			container.Copy(t, filepath.Join(binaries(t), program), h.Path("/usr/bin/"+program))
 		}
 		write(t, h.Path("/etc/murakumo.yml"), fmt.Sprintf(file, h.addr, h.Name)+
-			"log-path: /var/log/murakumo.log\nalias: {name: db, vip: "+vip+"/24, postgres: {data: /var/lib/postgresql/15/main, key: auth-key}}\n", 0o600)
-		write(t, h.Path("/etc/postgresql/15/main/conf.d/test.conf"), "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\nfsync = off\n", 0o644)
-		write(t, h.Path("/etc/postgresql/15/main/pg_hba.conf"), "local all all peer\nhost all all 10.0.0.0/24 trust\n", 0o644)
+			"log-path: /var/log/murakumo.log\nalias: {name: db, vip: "+vip+"/24, postgres: {data: /var/lib/postgresql/17/main, key: auth-key}}\n", 0o600)
+		write(t, h.Path("/etc/postgresql/17/main/conf.d/test.conf"), "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\nfsync = off\n", 0o644)
+		write(t, h.Path("/etc/postgresql/17/main/pg_hba.conf"), "local all all peer\nhost all all 10.0.0.0/24 trust\n", 0o644)
 		h.run(t, "sh", "-ec", "ln -s murakumo /usr/bin/murakumo-install-init-script; murakumo-install-init-script; systemctl enable --now postgresql murakumo")
 		all = append(all, h)
 	}
@@ -50,7 +50,7 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 	t.Cleanup(func() {
 		if t.Failed() || *dump {
 			for _, h := range all {
-				out, _ := h.Command("sh", "-c", "mrkmctl list; mrkmctl why db; systemctl status --no-pager postgresql@15-main; cat /var/log/murakumo.log; tail -n 100 /var/log/postgresql/*").CombinedOutput()
+				out, _ := h.Command("sh", "-c", "mrkmctl list; mrkmctl why db; systemctl status --no-pager postgresql@17-main; cat /var/log/murakumo.log; tail -n 100 /var/log/postgresql/*").CombinedOutput()
 				t.Logf("%s:\n%s", h.Name, out)
 			}
 		}
@@ -162,9 +162,9 @@ arbiter: {voters: [10.0.0.11, 10.0.0.12, 10.0.0.13], lease: 2}
 // it runs. Meanwhile the daemon has started the old one.
 func (h *dataHost) upgrade(t *testing.T) {
 	t.Helper()
-	h.run(t, "systemctl", "stop", "postgresql@15-*")
+	h.run(t, "systemctl", "stop", "postgresql@17-*")
 	h.wait(t, "the daemon starts the server again", h.program)
-	h.run(t, "sh", "-ec", "cd /usr/lib/postgresql/15/bin; cp postgres next; mv next postgres; systemctl start postgresql")
+	h.run(t, "sh", "-ec", "cd /usr/lib/postgresql/17/bin; cp postgres next; mv next postgres; systemctl start postgresql")
 }
 
 // timeline returns the timeline of a server that accepts writes, in eight hexadecimal digits, or "".
@@ -175,11 +175,11 @@ func (h *dataHost) timeline() string {
 
 // program reports that the server does not run with the present program.
 func (h *dataHost) program() string {
-	out, err := h.Command("sh", "-ec", "readlink /proc/$(head -n 1 /var/lib/postgresql/15/main/postmaster.pid)/exe").CombinedOutput()
+	out, err := h.Command("sh", "-ec", "readlink /proc/$(head -n 1 /var/lib/postgresql/17/main/postmaster.pid)/exe").CombinedOutput()
 	if err != nil {
 		return string(out)
 	}
-	return want(string(out), "/usr/lib/postgresql/15/bin/postgres\n")
+	return want(string(out), "/usr/lib/postgresql/17/bin/postgres\n")
 }
 
 // plug connects the host with the lab.

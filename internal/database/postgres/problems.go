@@ -22,7 +22,7 @@ var (
 	lowering = dbreport.Define[problem.AliasDetail](problem.Row{
 		Code: "postgres-lowering", Severity: problem.Info,
 		Title: "the primary of {alias} on {host} has higher limits than its files", Reason: "they have {detail}, which a move does not bring into effect",
-		Remedy: "Run mrkmctl drain {alias} on each replica, and stop the server on {host} by its own unit, as with systemctl stop postgresql@15-main. " +
+		Remedy: "Run mrkmctl drain {alias} on each replica, and stop the server on {host} by its own unit, as with systemctl stop postgresql@17-main. " +
 			"Its daemon starts it with the lower limits. " +
 			"When it is the primary again, without a restart due, run mrkmctl undrain {alias} on the replicas, and mrkmctl restart {alias}.",
 	})
@@ -111,7 +111,7 @@ var (
 		Code: "postgres-slot-uncopied", Severity: problem.Info, Spread: problem.Shared,
 		Title: "{alias} on {host} lacks the logical replication slot {slot}", Reason: "its subscriber would stop after a takeover",
 		Remedy: "A replica copies the slot when it restarts, with wal_level = logical and room in max_replication_slots. " +
-			"It restarts by itself when no client uses it. Otherwise stop it at a good time by its own unit, as with systemctl stop postgresql@15-main. The daemon starts it again.",
+			"It restarts by itself when no client uses it. Otherwise stop it at a good time by its own unit, as with systemctl stop postgresql@17-main. The daemon starts it again.",
 	})
 )
 

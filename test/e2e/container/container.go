@@ -27,7 +27,7 @@ import (
 )
 
 // Root is the folder with the files that all hosts begin with. The sandbox has the same ones.
-const Root = needs.Cache + "/debian"
+var Root = filepath.Join(needs.Cache, needs.DebianSuite())
 
 // Host is a running host.
 type Host struct {
@@ -47,7 +47,7 @@ const disk = `mount -t tmpfs tmpfs /mnt; mkdir /mnt/upper /mnt/work /mnt/root /m
 // boot mounts the files of a host and becomes its systemd. Its arguments are a folder for the socket that
 // systemd notifies, the name of the host, and both paths of each shared folder. Units that would reach the
 // network, or that clean up a real disk, do not start.
-const boot = `#!/bin/sh -e
+var boot = `#!/bin/sh -e
 notify=$1 name=$2
 mount --make-rprivate /
 mount -t overlay overlay -o redirect_dir=on,lowerdir=` + Root + `,upperdir=/mnt/upper,workdir=/mnt/work /mnt/root

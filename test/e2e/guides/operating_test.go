@@ -13,9 +13,9 @@ const plannedWork, runningCluster = "docs/databases/planned-work.md", "docs/oper
 // it stops, replaces and starts the server as a minor release does.
 const offerUpgrade = `if ! test -e /backup/apt/Packages; then
 	mkdir -p /backup/apt /tmp/package/DEBIAN
-	dpkg -L postgresql-15 | while read -r file; do test -d "$file" || ! test -e "$file" || echo "$file"; done | tar -cPT - | tar -xC /tmp/package
-	for script in preinst postinst prerm postrm; do cp /var/lib/dpkg/info/postgresql-15.$script /tmp/package/DEBIAN/$script; done
-	dpkg -s postgresql-15 | sed '/^Status:/d; s/^Version: .*/&+later/' >/tmp/package/DEBIAN/control
+	dpkg -L postgresql-17 | while read -r file; do test -d "$file" || ! test -e "$file" || echo "$file"; done | tar -cPT - | tar -xC /tmp/package
+	for script in preinst postinst prerm postrm; do cp /var/lib/dpkg/info/postgresql-17.$script /tmp/package/DEBIAN/$script; done
+	dpkg -s postgresql-17 | sed '/^Status:/d; s/^Version: .*/&+later/' >/tmp/package/DEBIAN/control
 	dpkg-deb -Znone --build /tmp/package /backup/apt/later.deb
 	cd /backup/apt
 	{ echo Filename: ./later.deb; stat -c 'Size: %s' later.deb; echo SHA256: $(sha256sum <later.deb | cut -c-64); cat /tmp/package/DEBIAN/control; } >Packages
@@ -67,8 +67,8 @@ func TestPlannedWorkPage(t *testing.T) {
 	}
 	section(plannedWork, "A minor upgrade")
 	for _, h := range s.cluster {
-		h.sh(`dpkg -s postgresql-15 | grep '^Version: .*+later'`)
-		h.await(`sudo -u postgres test -e "$(sudo -u postgres readlink /proc/$(head -n 1 /var/lib/postgresql/15/main/postmaster.pid)/exe)"`) // the old program is deleted
+		h.sh(`dpkg -s postgresql-17 | grep '^Version: .*+later'`)
+		h.await(`sudo -u postgres test -e "$(sudo -u postgres readlink /proc/$(head -n 1 /var/lib/postgresql/17/main/postmaster.pid)/exe)"`) // the old program is deleted
 	}
 
 	s.before("mrkmctl resume", func() {

@@ -38,7 +38,7 @@ const (
 
 var postgreSQL = product{
 	name: "PostgreSQL", page: "docs/start/setup-postgresql.md", setUp: []string{"Set up"}, service: "db",
-	install: `sed -i 's/^shared_buffers.*/shared_buffers = 16MB/' /etc/postgresql/15/main/postgresql.conf; systemctl enable --now postgresql`,
+	install: `sed -i 's/^shared_buffers.*/shared_buffers = 16MB/' /etc/postgresql/17/main/postgresql.conf; systemctl enable --now postgresql`,
 	fill: `sudo -u postgres psql -v ON_ERROR_STOP=1 -c "CREATE ROLE shop LOGIN PASSWORD 'secret'" -c 'CREATE DATABASE shop OWNER shop'
 		psql postgresql://shop:secret@127.0.0.1/shop -c 'CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1), (2), (3)'`,
 	insert: psql + `-c 'INSERT INTO orders VALUES (%d) ON CONFLICT DO NOTHING'`,

@@ -20,7 +20,7 @@ func TestRestorePostgreSQL(t *testing.T) {
 	s := setUp(t, postgreSQL)
 	s.run(restorePage, "Archive the WAL")
 	s.run(restorePage, "Make a base backup")
-	const oldData = "/var/lib/postgresql/15/main.before-*/PG_VERSION"
+	const oldData = "/var/lib/postgresql/17/main.before-*/PG_VERSION"
 	type moment struct {
 		time string
 		rows []int
@@ -102,19 +102,19 @@ func TestRestore(t *testing.T) {
 func TestMajorUpgrade(t *testing.T) {
 	needs.OnlySoak(t)
 	t.Parallel()
-	programs := needs.Conda(t, "postgresql-17")
+	programs := needs.Conda(t, "postgresql-18")
 	s := setUp(t, postgreSQL)
 	s.moveTo("server-02") // so that the timeline is not the first, and the data have been those of a replica
 	s.moveTo("server-01")
 	s.write()
 	for _, h := range s.cluster {
-		h.sh("mkdir /usr/lib/postgresql/17; ln -s " + programs + " /usr/lib/postgresql/17/bin\n" +
-			"pg_createcluster 17 main -o shared_buffers=16MB --locale $(sudo -u postgres psql -Atc 'SHOW lc_collate'); systemctl daemon-reload; systemctl start postgresql@17-main")
+		h.sh("mkdir /usr/lib/postgresql/18; ln -s " + programs + " /usr/lib/postgresql/18/bin\n" +
+			"pg_createcluster 18 main -o shared_buffers=16MB --locale $(sudo -u postgres psql -Atc 'SHOW lc_collate'); systemctl daemon-reload; systemctl start postgresql@18-main")
 	}
 	s.before("sed -i", func() {
 		first := s.host("server-01")
-		first.sh("sed -i 's|postgresql/15/main|postgresql/17/main|' /etc/murakumo.d/db.yml; systemctl restart murakumo")
-		first.await("mrkmctl adopt db --replace --yes 2>&1 | grep 'server-02 cannot copy the new data: .* belongs to PostgreSQL 15'")
+		first.sh("sed -i 's|postgresql/17/main|postgresql/18/main|' /etc/murakumo.d/db.yml; systemctl restart murakumo")
+		first.await("mrkmctl adopt db --replace --yes 2>&1 | grep 'server-02 cannot copy the new data: .* belongs to PostgreSQL 17'")
 	})
 	s.expectFewCommands(s.run("docs/databases/major-upgrade.md", "Upgrade"))
 	s.finish()

@@ -35,8 +35,8 @@ type product struct {
 
 var products = []product{{
 	name: "PostgreSQL", option: "--postgres",
-	prepare: `printf "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n" >/etc/postgresql/15/main/conf.d/ha.conf &&
-		echo 'host all app 10.0.0.0/24 trust' >>/etc/postgresql/15/main/pg_hba.conf && systemctl enable --now postgresql`,
+	prepare: `printf "listen_addresses = '*'\nwal_log_hints = on\nshared_buffers = 16MB\n" >/etc/postgresql/17/main/conf.d/ha.conf &&
+		echo 'host all app 10.0.0.0/24 trust' >>/etc/postgresql/17/main/pg_hba.conf && systemctl enable --now postgresql`,
 	create:  `cd / && su postgres -c "psql -Xc 'create role app login; create table numbers (n bigint primary key); grant all on numbers to app'"`,
 	rows:    `cd / && su postgres -c "psql -XAtc 'select * from numbers'"`,
 	connect: connectPostgres,
