@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -156,5 +157,9 @@ func logFiles(owner datadir.Owner, log string) (files []string) {
 		files, err = filepath.Glob(log + ".[0-9]*")
 		return err
 	})
-	return files
+	return slices.DeleteFunc(files, func(file string) bool { return !endsWithNumber(file) })
 }
+
+// endsWithNumber reports whether a name is that of a file with events. Since 11.4, MariaDB has an index
+// beside each file of the binary log, such as log.000001.idx.
+var endsWithNumber = regexp.MustCompile(`\.\d+$`).MatchString
