@@ -246,17 +246,25 @@ func TestForeignReplica(t *testing.T) {
 	if err := needs.Poll(reach); err != nil {
 		t.Errorf("the account of the other hosts is deleted, and stays so on a replica: %v", err)
 	}
-	if s.install.maria { // MySQL makes a certificate for itself
-		two.Must("SET GLOBAL require_secure_transport = ON")
-		if flaw, err := s.readiness.check(t.Context()); err != nil || !noCertificate.In(flaw) {
-			t.Errorf("nobody could connect after a takeover, and the host counts as ready: %q, %v", flaw, err)
-		}
-		if x, err := s.Examine(t.Context()); err != nil || !noCertificate.In(x.Mistake) { // on a primary, only this finds it
-			t.Errorf("examined: %q, %v", x.Mistake.String(), err)
-		}
-		return
+	if !s.install.maria {
+		playClonedUUID(t, c)
 	}
-	playClonedUUID(t, c)
+}
+
+// TestNoCertificate: a server without TLS demands it. MySQL, and MariaDB since 11.4, make a certificate for
+// themselves unless TLS is off.
+func TestNoCertificate(t *testing.T) {
+	if !isMariaDB(*program) {
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does")
+	}
+	s, _ := newAlone(t, func() []netip.Addr { return nil }, "skip_ssl", "require_secure_transport = OFF")
+	s.must(t, "SET GLOBAL require_secure_transport = ON")
+	if flaw, err := s.readiness.check(t.Context()); err != nil || !noCertificate.In(flaw) {
+		t.Errorf("nobody could connect after a takeover, and the host counts as ready: %q, %v", flaw, err)
+	}
+	if x, err := s.Examine(t.Context()); err != nil || !noCertificate.In(x.Mistake) { // on a primary, only this finds it
+		t.Errorf("examined: %q, %v", x.Mistake.String(), err)
+	}
 }
 
 // TestWrittenReplica: somebody has written on a replica of MariaDB, as root can. The replica confirms the next transaction and

@@ -211,17 +211,22 @@ func (s testServer) encrypted(t *testing.T) (bool, error) {
 	return r["Source_SSL_Allowed"] == "Yes", err
 }
 
-// newAlone returns a server that is the only one, with its option file.
-func newAlone(t *testing.T, hosts func() []netip.Addr) (s testServer, options string) {
+// newAlone returns a server that is the only one, with its option file. more are lines for that file.
+func newAlone(t *testing.T, hosts func() []netip.Addr, more ...string) (s testServer, options string) {
+	t.Helper()
+	return newAloneOf(t, *program, hosts, more...)
+}
+
+func newAloneOf(t *testing.T, program string, hosts func() []netip.Addr, more ...string) (s testServer, options string) {
 	t.Helper()
 	t.Parallel()
 	needs.Root(t)
-	needs.Program(t, *program, "mariadb-server")
+	needs.Program(t, program, "mariadb-server")
 	dir := t.TempDir()
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil { // the server runs as another user
 		t.Fatal(err)
 	}
-	s = newServer(t, *program, servertest.Location{Dir: dir, Self: netip.MustParseAddr("127.0.9.1"), First: true, Port: needs.FreePort("127.0.0.1"), Hosts: hosts})
+	s = newServer(t, program, servertest.Location{Dir: dir, Self: netip.MustParseAddr("127.0.9.1"), First: true, Port: needs.FreePort("127.0.0.1"), Hosts: hosts}, more...)
 	t.Cleanup(func() {
 		s.Close()
 		if err := s.Kill(); err != nil {
