@@ -32,8 +32,8 @@ func (ex *examiner) comparableSettings(ctx context.Context, c *session) (dbrepor
 		named[name] = true
 		named[strings.TrimPrefix(name, "skip_")] = true
 	}
-	for _, r := range requiredOf(c.maria, atStart, byRestart, atOnce) { // our option file overrides them
-		delete(named, synonyms.Replace(strings.TrimPrefix(string(r.name), "loose_")))
+	for _, r := range requiredOf(c.maria, inOptionFile...) { // our option file overrides them
+		delete(named, synonyms.Replace(string(r.name)))
 	}
 	// The columns: name, value, whether the value is not free text, and whether it was persisted.
 	_, rows, err := c.query(ctx, c.either(

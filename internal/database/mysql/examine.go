@@ -57,6 +57,9 @@ func (ex *examiner) ready(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if found := ex.optionFile.checkSupported(vars); found.Any() {
+		return found.Err()
+	}
 	var change []string
 	if row[0] != "1" {
 		change = append(change, "log_bin = log")
@@ -141,6 +144,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	}
 	x.Mistake = problem.FirstOf(
 		skipped,
+		ex.optionFile.checkSupported(vars),
 		x.Mistake,
 		ex.install.checkReadable(),
 		ex.optionFile.violations(vars, byRestart, atOnce),

@@ -59,6 +59,11 @@ var (
 		Reason: "{product} does not start as a replica",
 		Remedy: "Take read_only out of {file}",
 	})
+	unsupportedSetting = problem.DefineFault[settingEffect](problem.FaultRow{
+		Code: "mysql-unsupported-setting", Title: "the server has a setting with which it cannot take part in a failover",
+		Reason: "{product} has {setting}, so {effect}",
+		Remedy: "Take that setting out of its configuration, and restart {product}.",
+	})
 	tooManyAcks = problem.DefineFault[problem.None](problem.FaultRow{
 		Code: "mysql-one-replica-only", Title: "commits of MariaDB should wait for several replicas",
 		Reason: "MariaDB can wait for one replica only",
@@ -347,7 +352,8 @@ type (
 		Product string
 		Files   []string
 	}
-	deniedPaths struct{ Product, User, Paths string }
+	deniedPaths   struct{ Product, User, Paths string }
+	settingEffect struct{ Product, Setting, Effect string }
 
 	startFailure struct{ Product, Error, Logs string }
 	dataRebuild  struct{ Directory, Advice string }

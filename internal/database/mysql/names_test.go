@@ -111,6 +111,7 @@ func TestOptionFile(t *testing.T) {
 		text := s.optionFile.text()
 		for _, line := range []string{"read_only = 1", "server_id = 167772161", choose(maria, "skip_slave_start = 1", "skip_replica_start = 1"),
 			choose(maria, "loose_init_rpl_role = MASTER", "relay_log_recovery = 0"),
+			choose(maria, "loose_slave_connections_needed_for_purge = 0", "gtid_mode = ON"),
 			choose(maria, "init_file =", "super_read_only = 1")} {
 			if !strings.Contains(text, "\n"+line+"\n") {
 				t.Errorf("%s: the option file lacks %s", s.install.productName(), line)

@@ -70,7 +70,7 @@ func (f *optionFile) text() string {
 			"plugin_load_add = semisync_replica.so",
 			"plugin_load_add = mysql_clone.so")
 	}
-	for _, r := range requiredOf(f.install.maria, atStart, byRestart, atOnce) {
+	for _, r := range requiredOf(f.install.maria, inOptionFile...) {
 		lines = append(lines, r.String())
 	}
 	return strings.Join(lines, "\n") + "\n" + f.loadTmpdirLine() + f.binlog.optionLines()
@@ -149,6 +149,18 @@ func (f *optionFile) violations(vars variables, ways ...enforcement) (all proble
 			Wanted: string(r.value),
 			Effect: r.reason,
 			Apply:  apply,
+		})...)
+	}
+	return all
+}
+
+// checkSupported returns a fault for each setting of the running server with which the driver cannot work.
+func (f *optionFile) checkSupported(vars variables) (all problem.Faults) {
+	for _, r := range vars.violated(unsupported) {
+		all = append(all, unsupportedSetting.With(settingEffect{
+			Product: f.install.productName(),
+			Setting: f.install.setting(string(r.name), vars.values[r.name]).String(),
+			Effect:  r.reason,
 		})...)
 	}
 	return all

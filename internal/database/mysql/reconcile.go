@@ -10,8 +10,8 @@ import (
 	"murakumo/internal/database/dbreport"
 )
 
-// reconciler keeps up to date what the daemon owns: accounts, tables, metadata files and the option
-// file. It runs under the poller's lock, which also guards its fields.
+// reconciler keeps up to date what the daemon owns: accounts, tables, settings, metadata files and the
+// option file. It runs under the poller's lock, which also guards its fields.
 type reconciler struct {
 	opts            *Options
 	dir             *datadir.Dir
@@ -49,12 +49,28 @@ func (rc *reconciler) reconcile(ctx context.Context) {
 		}
 		err := rc.promotions.keepFileCurrent(st)
 		rc.problems.Report(err != nil, choreProblem(rc.opts.Alias, "write murakumo.promotions in the data", err))
+		err = rc.mendSettings(ctx, c, st)
+		rc.problems.Report(err != nil, choreProblem(rc.opts.Alias, "change a setting of the server", err))
 		if st.Writable {
 			rc.report(rc.reconcilePrimary(ctx, c, st))
 		} else {
 			rc.report(rc.reconcileReplica(ctx, c, st))
 		}
 	})
+}
+
+// mendSettings sets the onReplica settings of a replica that has started without them in its option
+// file, or in which somebody has changed them. The server may then delete many logs, and polls wait for
+// that. So it leaves out a primary, and a replica that is halted for a takeover.
+func (rc *reconciler) mendSettings(ctx context.Context, c *session, st database.Status) error {
+	if st.Writable || st.SourceTimeline == 0 {
+		return nil
+	}
+	vars, err := c.readVariables(ctx)
+	if err != nil {
+		return nil // the polls ask the same, and report it
+	}
+	return c.mendViolated(ctx, vars, onReplica)
 }
 
 // report raises or clears the problem about accounts, and logs err.

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// This file has the settings on which the durability guarantee rests. The option file, --adopt,
+// This file has the settings on which replication and its guarantee rest. The option file, --adopt,
 // each poll, the examination and the table in docs/reference/servers.md are derived from them.
 
 // requirement is a setting with the value that the guarantee needs.
@@ -29,6 +29,9 @@ const (
 	byRestart
 	// atOnce settings come from the option file, and from configure for a running server.
 	atOnce
+	// onReplica settings come from the option file, and from the reconciler for a running replica.
+	// No takeover needs them, so a replica with another value is ready.
+	onReplica
 	// onPrimary settings come from setRequiredAcks.
 	onPrimary
 	// byOperator settings are left to the operator.
@@ -36,7 +39,13 @@ const (
 	// forWrites settings are left to the operator. With another value, a primary has a problem and
 	// a replica is not ready.
 	forWrites
+	// unsupported settings must have no value, and only the operator may remove one. With a value,
+	// a server is not adopted, a primary has a problem, and a replica is not ready.
+	unsupported
 )
+
+// inOptionFile are the enforcements whose settings the daemon's option file has.
+var inOptionFile = []enforcement{atStart, byRestart, atOnce, onReplica}
 
 // requirements lists all required settings. MySQL ignores a name with "loose_" while its plugin is
 // missing, and so does a version of MariaDB that lacks the setting.
@@ -140,6 +149,14 @@ var requirements = []requirement{
 		reason:   "a replica applies a transaction twice",
 	},
 	{
+		// Since 11.4, the default is 1, and a replica has no replica. With 0, a server still keeps
+		// each log that a connected replica reads, as earlier versions do.
+		mariaDB:  "loose_slave_connections_needed_for_purge",
+		value:    "0",
+		enforced: onReplica,
+		reason:   "the binary logs of a replica never expire, and fill its disk",
+	},
+	{
 		mariaDB:  "rpl_semi_sync_master_timeout",
 		mySQL:    "rpl_semi_sync_source_timeout",
 		value:    maxAckTimeout,
@@ -183,6 +200,12 @@ var requirements = []requirement{
 		enforced: forWrites,
 		reason:   "clients cannot write on a primary",
 	},
+	{
+		mariaDB:  "loose_binlog_storage_engine", // since 12.3
+		value:    "",
+		enforced: unsupported,
+		reason:   "the binary log has no semi-synchronous replication, and no positions by file and offset",
+	},
 }
 
 // maxAckTimeout is how long commits wait, in milliseconds: 49 days. The servers accept no more.
@@ -190,7 +213,8 @@ const maxAckTimeout = "4294967295"
 
 // required is a requirement with its name in one product.
 type required struct {
-	name template
+	name    template
+	isLoose bool // a server may lack the setting
 	requirement
 }
 
@@ -198,14 +222,17 @@ type required struct {
 func requiredOf(maria bool, ways ...enforcement) (all []required) {
 	for _, r := range requirements {
 		if name := choose(maria, r.mariaDB, r.mySQL); name != "" && slices.Contains(ways, r.enforced) {
-			all = append(all, required{name: name, requirement: r})
+			bare, isLoose := strings.CutPrefix(string(name), "loose_")
+			all = append(all, required{name: template(bare), isLoose: isLoose, requirement: r})
 		}
 	}
 	return all
 }
 
 // String returns the line of an option file.
-func (r required) String() string { return strings.TrimSpace(string(r.name + " = " + r.value)) }
+func (r required) String() string {
+	return choose(r.isLoose, "loose_", "") + strings.TrimSpace(string(r.name+" = "+r.value))
+}
 
 // statement returns the statement that sets the value in a running server.
 func (r required) statement() template { return "SET GLOBAL " + r.name + " = " + r.value }
@@ -213,6 +240,18 @@ func (r required) statement() template { return "SET GLOBAL " + r.name + " = " +
 // applyRequired sets the requirements with this enforcement in the running server.
 func (c *session) applyRequired(ctx context.Context, way enforcement) error {
 	for _, r := range requiredOf(c.maria, way) {
+		if err := c.exec(ctx, r.statement()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mendViolated sets the violated requirements with this enforcement in the running server. It leaves
+// the right ones alone, because a statement can have effects: the server purges logs when it gets
+// slave_connections_needed_for_purge.
+func (c *session) mendViolated(ctx context.Context, vars variables, way enforcement) error {
+	for _, r := range vars.violated(way) {
 		if err := c.exec(ctx, r.statement()); err != nil {
 			return err
 		}
@@ -230,7 +269,7 @@ type variables struct {
 // its commits wait.
 func (c *session) readVariables(ctx context.Context) (variables, error) {
 	var names template = "'server_id', 'rpl_semi_sync_source_enabled', 'rpl_semi_sync_source_wait_for_replica_count'"
-	for _, r := range requiredOf(c.maria, byRestart, atOnce, onPrimary, byOperator, forWrites) {
+	for _, r := range requiredOf(c.maria, byRestart, atOnce, onReplica, onPrimary, byOperator, forWrites, unsupported) {
 		names += ", '" + r.name + "'"
 	}
 	_, rows, err := c.query(ctx, "SHOW GLOBAL VARIABLES WHERE variable_name IN ("+names+")")
@@ -242,10 +281,13 @@ func (c *session) readVariables(ctx context.Context) (variables, error) {
 }
 
 // violated returns the requirements with one of these enforcements that have a wrong value. A
-// missing value is wrong.
+// missing value is wrong, unless the setting is loose.
 func (vars variables) violated(ways ...enforcement) []required {
 	return slices.DeleteFunc(requiredOf(vars.maria, ways...), func(r required) bool {
-		value := vars.values[r.name]
+		value, has := vars.values[r.name]
+		if !has && r.isLoose {
+			return true
+		}
 		return normalize("", value) == normalize("", string(r.value)) || value == r.or && r.or != ""
 	})
 }

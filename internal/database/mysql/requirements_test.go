@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +17,8 @@ import (
 
 // TestRequirementsInManual: the manual has the table of the code.
 func TestRequirementsInManual(t *testing.T) {
-	ways := map[enforcement]string{atStart: "start", byRestart: "restart", atOnce: "daemon", onPrimary: "primary", byOperator: "you", forWrites: "you, for clients"}
+	ways := map[enforcement]string{atStart: "start", byRestart: "restart", atOnce: "daemon", onReplica: "replica", onPrimary: "primary",
+		byOperator: "you", forWrites: "you, for clients", unsupported: "you, before `adopt`"}
 	code := func(text template) string {
 		return choose(text == "", "", "`"+strings.TrimPrefix(string(text), "loose_")+"`")
 	}
@@ -65,7 +68,8 @@ func TestRequirements(t *testing.T) {
 	two.Stop()
 	kill(t, replica)
 	own := filepath.Join(replica.StateDir, "conf.d", "own.cnf")
-	earlier := strings.Replace(replica.optionFile.text(), "relay_log_recovery = 0\n", "", 1)
+	laterLines := strings.NewReplacer("relay_log_recovery = 0\n", "", "loose_slave_connections_needed_for_purge = 0\n", "")
+	earlier := laterLines.Replace(replica.optionFile.text())
 	if err := errors.Join(os.WriteFile(own, []byte("[mysqld]\nrelay_log_recovery = 1\n"), 0o644), os.WriteFile(replica.install.optionFile, []byte(earlier), 0o644)); err != nil {
 		t.Fatal(err)
 	}
@@ -79,6 +83,7 @@ func TestRequirements(t *testing.T) {
 		t.Errorf("the next start would discard confirmed rows, and the replica says %q: %v", st.Unready.String(), err)
 	}
 	replica.reconcileAfterPause(t)
+	replica.expectLogsExpire(t)
 	two.Start()
 	if err := needs.Poll(func() error {
 		if s := two.Runner.State(); !s.Server.Streaming {
@@ -102,4 +107,54 @@ func TestRequirements(t *testing.T) {
 	two.Start()
 	c.Take(1)
 	c.Expect(1, rows, all)
+}
+
+// expectLogsExpire expects that the server deletes its oldest binary log when that has expired.
+func (s testServer) expectLogsExpire(t *testing.T) {
+	t.Helper()
+	oldestLog := func() string {
+		name, _, _ := strings.Cut(s.must(t, "SHOW BINARY LOGS"), "|")
+		return name
+	}
+	first := oldestLog()
+	s.must(t, "SET GLOBAL binlog_expire_logs_seconds = 1")
+	if err := needs.Poll(func() error {
+		s.must(t, "FLUSH LOCAL BINARY LOGS") // the server looks for expired logs when it begins a new one
+		if oldestLog() == first {
+			return fmt.Errorf("the server still has %s", first)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	s.must(t, "SET GLOBAL binlog_expire_logs_seconds = DEFAULT")
+}
+
+// TestUnsupportedSetting: no server of the tests has binlog_storage_engine. So its row gets the name of
+// another setting whose default is empty. No other test runs meanwhile.
+func TestUnsupportedSetting(t *testing.T) {
+	needs.Root(t)
+	i := slices.IndexFunc(requirements, func(r requirement) bool { return r.mariaDB == "loose_binlog_storage_engine" })
+	if i < 0 {
+		t.Fatal("no requirement is about binlog_storage_engine")
+	}
+	row := requirements[i]
+	t.Cleanup(func() { requirements[i] = row })
+	requirements[i].mariaDB = "loose_report_host"
+	requirements[i].mySQL = "loose_report_host"
+
+	t.Run("report_host", func(t *testing.T) {
+		s, options := newAlone(t, func() []netip.Addr { return nil }, "report_host = innodb")
+		named := "report_host = innodb (" + options + ")"
+		if err := s.Ready(t.Context()); !strings.Contains(fmt.Sprint(err), named) {
+			t.Errorf("adopt says %v", err)
+		}
+		if x, err := s.Examine(t.Context()); err != nil || !unsupportedSetting.In(x.Mistake) {
+			t.Errorf("the primary says %q: %v", x.Mistake.String(), err)
+		}
+		s.must(t, "SET GLOBAL read_only = 1")
+		if st, err := s.Poll(t.Context()); err != nil || !unsupportedSetting.In(st.Unready) {
+			t.Errorf("the replica says %q: %v", st.Unready.String(), err)
+		}
+	})
 }

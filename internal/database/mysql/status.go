@@ -78,7 +78,12 @@ const delayedReplication database.RestartReason = "its replication has a delay, 
 
 // readReplicaStatus adds to st the source of a replica, how far it is, and why it is not ready.
 func (sr *statusReader) readReplicaStatus(ctx context.Context, c *session, vars variables, st *database.Status) error {
-	st.Unready = problem.FirstOf(st.Unready, sr.optionFile.violations(vars, byRestart, atOnce, forWrites), sr.optionFile.sharedServerID(vars))
+	st.Unready = problem.FirstOf(
+		st.Unready,
+		sr.optionFile.checkSupported(vars),
+		sr.optionFile.violations(vars, byRestart, atOnce, forWrites),
+		sr.optionFile.sharedServerID(vars),
+	)
 	if sr.identity.isAdopted() { // filters do not matter before that
 		if err := sr.filters.detect(ctx, c); err != nil {
 			return err
