@@ -49,8 +49,10 @@ func (r replicaStatus) isStopped() bool {
 // isReceiving reports whether the source sends transactions. A source can refuse to do so after it
 // has accepted the connection.
 func (r replicaStatus) isReceiving() bool {
-	step, _, _ := strings.Cut(r["Replica_IO_State"], " ")
-	return r["Replica_IO_Running"] == "Yes" && !slices.Contains([]string{"Checking", "Registering", "Requesting"}, step)
+	ioState := r["Replica_IO_State"]
+	isConnecting := strings.HasPrefix(ioState, "Checking ") || strings.HasPrefix(ioState, "Registering ") ||
+		strings.HasPrefix(ioState, "Requesting ")
+	return r["Replica_IO_Running"] == "Yes" && !isConnecting
 }
 
 // byGTID reports whether the replica requests transactions by GTID, not by coordinates.
