@@ -11,7 +11,6 @@ import (
 )
 
 // TestTooOldRelease: a host that has skipped the last release names the host that is too old, and both remedies work.
-// The two earlier releases have the same version here, so that cannot tell them apart.
 func TestTooOldRelease(t *testing.T) {
 	needs.OnlySoak(t)
 	parallel(t)

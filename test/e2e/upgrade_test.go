@@ -109,7 +109,7 @@ func binariesOf(t *testing.T, r compat.Release) string {
 	defer building.(*sync.Mutex).Unlock()
 	dir := filepath.Join(binaries(t), r.Name)
 	if _, err := os.Stat(dir); err != nil {
-		must(t, os.Rename(compat.Build(t, r.Source(t), "murakumo", "mrkmctl"), dir))
+		must(t, os.Rename(compat.Build(t, r.Source(t), r.Name, "murakumo", "mrkmctl"), dir))
 	}
 	return dir
 }

@@ -1,6 +1,6 @@
 services:
   murakumo:
-    image: localhost/murakumo:0.12
+    image: localhost/murakumo:0.13
     network_mode: host                    # the virtual IP is one of the host
     user: "0"
     cap_add: [NET_ADMIN, NET_RAW]

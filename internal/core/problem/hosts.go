@@ -169,10 +169,13 @@ var (
 	})
 	EarlierRelease = Define[None](Row{
 		Code: "earlier-release", Kind: KindDaemon, Severity: Warning, Spread: Shared,
-		Title: "a release before 0.11 runs on {host}", Reason: "it does not work together with this one, so a failover can go wrong",
-		Remedy: "Upgrade through 0.11: install that release on all hosts, and only then this one. Or stop the daemons on all hosts, upgrade them, and start them again.",
+		Title: "a release before " + OldestPeer + " runs on {host}", Reason: "it does not work together with this one, so a failover can go wrong",
+		Remedy: "Upgrade through " + OldestPeer + ": install that release on all hosts, and only then this one. Or stop the daemons on all hosts, upgrade them, and start them again.",
 	})
 )
+
+// OldestPeer is the oldest release whose hosts work together with this one: the last release.
+const OldestPeer = "0.12"
 
 // The arguments of these rows.
 type (

@@ -51,7 +51,7 @@ func (c *Commands) diagnose(ctx context.Context, request measurement) doctor.Dia
 	nodes, machines := c.measureAll(ctx, request, hosts)
 	for i := range nodes {
 		if n := &nodes[i]; !n.Silent { // a host with a broken network may take too long, and then its facts are those from before
-			told[n.Address] = told[n.Address].with(n.Facts)
+			told[n.Address] = justReceived(n.Facts)
 		}
 	}
 	c.others.forget()

@@ -88,9 +88,8 @@ func (c *Commands) askLate(ctx context.Context, hosts []catalog.Owner) {
 	askInTurns(ctx, hosts, func(host catalog.Owner) {
 		facts, err := duty.FactsRequest.AskOnce(ctx, c.Peers, host, call.Nothing{})
 		if took := time.Since(begin); err == nil {
-			reply := hostFacts{}.with(facts)
+			reply := justReceived(facts)
 			reply.asked = begin
-			reply.isTooOld, _ = c.isTooOld(ctx, host, facts.Version)
 			c.late.noteReply(host, reply, took)
 		}
 	})

@@ -1,31 +1,39 @@
 package operate
 
 import (
-	"context"
+	"fmt"
+	"slices"
 
-	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/node/clientcheck"
 )
 
-// isTooOld reports whether a host runs a release before 0.11. known is false if no reply comes before ctx is done.
-//
-// The version of such a host does not tell: up to 0.11, it is a commit, or whatever the builder chose. But 0.11 is the
-// first release that knows UnconfirmedRequest, and it never replies to that with null. The request takes no relay,
-// because one that does not know it replies with null, too.
-func (c *Commands) isTooOld(ctx context.Context, host catalog.Owner, version string) (isTooOld, known bool) {
-	if version == c.Version() {
-		return false, true
+// isTooOld reports whether the host that has sent these facts runs a release before [problem.OldestPeer].
+func (c *Commands) isTooOld(a hostFacts) bool {
+	return !a.received.IsZero() && a.facts.Version != c.Version() && isBefore(a.facts.Version, problem.OldestPeer)
+}
+
+// isBefore reports whether a version belongs to a release before the given one.
+func isBefore(version, release string) bool {
+	return slices.Compare(releaseOf(version), releaseOf(release)) < 0
+}
+
+// releaseOf returns the major and the minor number of a version, such as v1.2.3 or 0.13-rc1. It
+// returns nil for a version without them, which sorts first: numbers began with 0.12.
+func releaseOf(version string) []int {
+	var major, minor int
+	for _, form := range []string{"%d.%d", "v%d.%d"} {
+		if _, err := fmt.Sscanf(version, form, &major, &minor); err == nil {
+			return []int{major, minor}
+		}
 	}
-	reply, err := clientcheck.UnconfirmedRequest.Ask(ctx, c.Peers, host, call.Nothing{})
-	return err == nil && reply == nil, err == nil
+	return nil
 }
 
 // logTooOld names a host that has just turned out to be too old.
 func (c *Commands) logTooOld(host catalog.Owner, before, now hostFacts) {
-	if now.isTooOld && !before.isTooOld {
-		c.Log.Warn("a host runs a release before 0.11, which does not work together with this one", "peer", host, "version", now.facts.Version,
+	if c.isTooOld(now) && !c.isTooOld(before) {
+		c.Log.Warn("a host runs a release before "+problem.OldestPeer+", which does not work together with this one", "peer", host, "version", now.facts.Version,
 			"problem", problem.EarlierRelease.Code)
 	}
 }

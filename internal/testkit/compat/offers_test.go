@@ -18,6 +18,9 @@ var recording = flag.String("record", "", "the name of a release to record")
 // runs is how often a recording observes the cluster. Only what is the same each time is a promise.
 const runs = 6
 
+// sameVersion is the version of all programs that are compared, because their answers have it.
+const sameVersion = "1"
+
 // programs are those of a release.
 var programs = []string{"murakumo", "mrkmctl", "murakumo-ec2"}
 
@@ -31,7 +34,7 @@ func TestOffers(t *testing.T) {
 		return
 	}
 	const source = "../../.."
-	bin := Build(t, source, programs...)
+	bin := Build(t, source, sameVersion, programs...)
 	now := surface(t, source, bin, promised(t))
 	maps.Copy(now, cluster(t, bin).seen)
 	last := Last()
@@ -56,31 +59,7 @@ func promised(t *testing.T) (messages []string) {
 }
 
 // corrected are lines of the last release that no longer hold, on purpose. Each needs a line in CHANGELOG.md, and a reason.
-var corrected = map[string]bool{
-	// The states of hosts are no events any more: periods has them.
-	"api GET /v1/incidents.incidents[].events[].entry.kind (text)":        true,
-	"api GET /v1/incidents.incidents[].events[].entry.unnoticed (number)": true,
-	// Hosts compare hashes, and the findings have the values that differ. The manual never had this field.
-	"api GET /v1/doctor.nodes[].settings.domain = corp.example":         true,
-	"api GET /v1/doctor.nodes[].settings.exclusive of db = false":       true,
-	"api GET /v1/doctor.nodes[].settings.exclusive of ledger = true":    true,
-	"api GET /v1/doctor.nodes[].settings.form of db = alias":            true,
-	"api GET /v1/doctor.nodes[].settings.form of ledger = alias":        true,
-	"api GET /v1/doctor.nodes[].settings.gossip-node-lifetime = 10s":    true,
-	"api GET /v1/doctor.nodes[].settings.gossip-receive-timeout = 3s":   true,
-	"api GET /v1/doctor.nodes[].settings.gossip-send-interval = 300ms":  true,
-	"api GET /v1/doctor.nodes[].settings.takeover-after of db = 3s":     true,
-	"api GET /v1/doctor.nodes[].settings.takeover-after of ledger = 3s": true,
-	"api GET /v1/doctor.nodes[].settings.vip of db = ":                  true,
-	"api GET /v1/doctor.nodes[].settings.vip of ledger = ":              true,
-	"api GET /v1/doctor.nodes[].settings.voters (text)":                 true,
-	// The same comparison finds a host without the check of its equals. The manual never had these fields either.
-	"api GET /v1/doctor.nodes[].checked = 1 entries":   true,
-	"api GET /v1/doctor.nodes[].checked[] = app":       true,
-	"api GET /v1/doctor.nodes[].unchecked = 2 entries": true,
-	"api GET /v1/doctor.nodes[].unchecked[] = ext":     true,
-	"api GET /v1/doctor.nodes[].unchecked[] = www":     true,
-}
+var corrected = map[string]bool{}
 
 // lines are what somebody may rely on. A fact is `path = value`, or `path (type)` if the value differs each time. The length of a
 // list is a fact, too: an answer that gets longer is another one, and null is no empty list.

@@ -20,7 +20,7 @@ func record(t *testing.T, name string) {
 		t.Fatalf("no release %s: add it to releases.go", name)
 	}
 	source := Releases[i].Source(t)
-	bin := Build(t, source, programs...)
+	bin := Build(t, source, sameVersion, programs...)
 	files := map[string][]byte{"surface.txt": surface(t, source, bin, append(documented(t, source), promised(t)...)).text()}
 	var same lines
 	for range runs {

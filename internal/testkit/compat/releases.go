@@ -19,6 +19,7 @@ var Releases = []Release{
 	{"0.9", "99d0c34fe3db27fdf3acdbeaedac764cc98587eb"},
 	{"0.10", "e880935e392def1fa3ef9cdbdb44e860f4a23a9f"},
 	{"0.11", "37f6e20b47cdd27dd9d2217d362be87e9db35dd7"},
+	{"0.12", "0c48a5d63a4eecd9066e70f8e708b179e42cd6c7"},
 }
 
 // Last returns the newest release. Its hosts work together with those of the present code.
@@ -47,11 +48,11 @@ func (r Release) Source(t testing.TB) string {
 	return dir
 }
 
-// Build builds programs of a source as for the packages, with the version 1, and returns their folder.
-func Build(t testing.TB, source string, programs ...string) string {
+// Build builds programs of a source as for the packages, with a version, and returns their folder.
+func Build(t testing.TB, source, version string, programs ...string) string {
 	t.Helper()
 	bin := t.TempDir()
-	cmd := needs.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version=1", "-o", bin+"/")
+	cmd := needs.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+version, "-o", bin+"/")
 	for _, program := range programs {
 		cmd.Args = append(cmd.Args, "./cmd/"+program)
 	}

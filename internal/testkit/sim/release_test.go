@@ -7,10 +7,11 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/testkit/compat"
 	"murakumo/internal/testkit/sim"
 )
 
-// TestTooOldRelease: two hosts have a commit as their version. Only the one that lacks the requests of 0.11 is reported, until its upgrade.
+// TestTooOldRelease: one host has the last release, and one has a commit as its version. Only that host is reported, until its upgrade.
 func TestTooOldRelease(t *testing.T) {
 	oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		reported := func() (text string) {
@@ -25,13 +26,13 @@ func TestTooOldRelease(t *testing.T) {
 		synctest.Wait()
 		old, last := c.Hosts[1].Core(), c.Hosts[2].Core()
 		present := old.Version
-		old.Version, last.Version = func() string { return "e880935e" }, func() string { return "37f6e20b" }
-		old.Peers.Forget("unconfirmed")
-		if got := reported(); !strings.Contains(got, "before 0.11 runs on server-02:") || !strings.Contains(got, "Upgrade through 0.11") {
+		old.Version = func() string { return "37f6e20b" }
+		last.Version = func() string { return compat.Last().Name }
+		if got := reported(); !strings.Contains(got, "before "+compat.Last().Name+" runs on server-02:") || !strings.Contains(got, "Upgrade through "+compat.Last().Name) {
 			t.Errorf("the operator reads %q", got)
 		}
 		reported()
-		if lines := c.Hosts[0].Logged(time.Time{}, "runs a release before 0.11"); len(lines) != 1 {
+		if lines := c.Hosts[0].Logged(time.Time{}, "runs a release before "); len(lines) != 1 {
 			t.Errorf("the log says so %d times", len(lines))
 		}
 		synctest.Wait()
