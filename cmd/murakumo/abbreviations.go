@@ -4,13 +4,13 @@ package main
 // release that accepted an abbreviation decides its meaning, so scripts keep working. Never change
 // a list: a new flag is written out, or goes into a new list at the end.
 var abbreviated = [][]string{
-	{ // 0.7
+	{ // files of 0.7
 		"help", "version", "schema", "config", "auth-key", "host", "alias", "initial-nodes", "daemon",
 		"working-dir", "socket", "log-path", "log-level", "address", "port", "resolver", "max-ip-num",
 		"domain", "enable-cache", "gossip-port", "gossip-node-lifetime", "gossip-send-interval",
 		"gossip-receive-timeout", "ping-init-nodes", "gossip-start-delay",
 		"join", "service", "vip", "check", "force", "root",
 	},
-	{"postgres", "mysql", "program", "voters", "from", "peers"}, // 0.8
-	{"cloud", "redis"}, // 0.10
+	{"postgres", "mysql", "program", "voters", "from", "peers"}, // files of 0.8
+	{"cloud", "redis"}, // files of 0.10
 }

@@ -30,8 +30,7 @@ Before another host returns, remove that address, stop the units, and run: murak
 
 func (c gateCommand) run(gates gate.Gates, std stdio) error {
 	if c.GenerateIn != "" {
-		program, _ := os.Executable() // the gates work without it
-		return gates.Generate(c.GenerateIn, program)
+		return gates.Generate(c.GenerateIn)
 	}
 	all, err := gates.List()
 	switch {

@@ -102,7 +102,7 @@ func (l *loader) savedSecret(v tree.Value, path, secret string) {
 	saved := textfile.Encoding([]byte(secret))
 	switch {
 	case strings.HasPrefix(secret, "\ufeff") && v.Key == "auth-key":
-		l.Warning(v.Place, v.Key, "%s was saved with a byte order mark, and hosts with an earlier version take it for a part of the secret: save it as plain UTF-8 when all hosts have this version", path)
+		l.Warning(v.Place, v.Key, "%s was saved with a byte order mark: save it as plain UTF-8", path)
 	case saved != "":
 		l.Warning(v.Place, v.Key, "%s was saved %s, which belongs to the secret: hosts with the same text in plain UTF-8 have another one, so save it again; %s", path, saved, rotation)
 	case strings.ContainsRune(secret, 0) && utf8.ValidString(secret): // random bytes are not valid

@@ -143,7 +143,7 @@ func databaseBlock(kind string, keys []key[Database]) form[aliasEntry] {
 }
 
 // checkTakesOver finds a host whose data no other host could fetch: these servers copy only from a primary. For a program it is
-// only a warning, because earlier releases accepted the key.
+// only a warning, because files of 0.9 may have the key.
 func (l *loader) checkTakesOver(v tree.Value, d *Database) {
 	if d.TakesOver || d.Family() != "program" {
 		return

@@ -235,7 +235,7 @@ type PositionReport struct {
 	Differs                       problem.Faults `json:"-"`
 	// Unproven reports that the data do not count. They have a History then only if they are usable.
 	Unproven bool `json:"Empty"`
-	// UnprovenAcks is sent only if nothing else makes the data Unproven. Earlier releases ignore it.
+	// UnprovenAcks is sent only if nothing else makes the data Unproven.
 	UnprovenAcks bool `json:"UnprovenAcks,omitempty"`
 	// StaleToken reports that the host has obeyed a newer token, and refuses the request.
 	StaleToken bool `json:"Outdated"`
@@ -265,16 +265,16 @@ type Source struct {
 	// LossTimeline is the newest timeline that may have begun without some confirmed transactions.
 	// The stored topology may not have it yet.
 	LossTimeline uint64 `json:"Loss,omitempty"`
-	// Unapplied and AppliedCommitAge mean the same as in [Status]. Earlier releases send neither.
+	// Unapplied and AppliedCommitAge mean the same as in [Status].
 	Unapplied        uint64        `json:"Unapplied,omitempty"`
 	AppliedCommitAge time.Duration `json:"Lag,omitempty"`
-	// CanAcknowledge means the same as in [Status]. Earlier releases do not send it.
+	// CanAcknowledge means the same as in [Status].
 	CanAcknowledge bool `json:"CanAcknowledge,omitempty"`
 	// IsLockedOut reports that the host cannot follow or copy, because its primary has no free
-	// connection. Earlier releases do not send it.
+	// connection.
 	IsLockedOut bool `json:"LockedOut,omitempty"`
 	// CannotReport reports that the server is not up, or that its data do not count for a takeover.
-	// Received is that of [Status.Replay]. Earlier releases send neither.
+	// Received is that of [Status.Replay].
 	CannotReport bool   `json:"CannotReport,omitempty"`
 	Received     uint64 `json:"Received,omitempty"`
 	// SyncReplicas are the replicas in the sync groups of a primary. A takeover waits for their

@@ -22,7 +22,7 @@ type handedOver struct {
 	Configuration string            `json:"configuration"`
 	Secrets       map[string]string `json:"secrets"`
 	// HTTP is the socket of http-address. It is not one of Sockets, because the load balancer closes
-	// those that it does not need. An earlier release closes this one before it opens its own.
+	// those that it does not need.
 	HTTP []handover.Socket `json:"http,omitempty"`
 }
 

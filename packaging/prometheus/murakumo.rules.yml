@@ -12,12 +12,10 @@ groups:
   - name: murakumo
     rules:
       # One critical alert for each service, listener or resolver that is down. Its causes are warnings.
-      # A service that another host sees up is not down. Hosts of 0.11 lack murakumo_outage.
+      # A service that another host sees up is not down.
       - alert: MurakumoOutage
         expr: |
-          max by (cluster, kind, name) (
-            murakumo_outage or on (cluster, instance, kind, name) 2 * murakumo_availability{state="down"}
-          ) > 0
+          max by (cluster, kind, name) (murakumo_outage) > 0
           unless on (cluster, kind, name) murakumo_availability{kind="service",state="up"}
         for: 30s
         labels: {severity: critical}

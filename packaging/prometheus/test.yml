@@ -159,6 +159,7 @@ tests:
   - interval: 15s
     input_series:
       - {series: 'murakumo_availability{cluster="two",kind="service",name="test",state="down",instance="a"}', values: "1x60"}
+      - {series: 'murakumo_outage{cluster="two",kind="service",name="test",instance="a"}', values: "2x60"}
       - {series: 'murakumo_availability{cluster="two",kind="service",name="db",state="down",instance="a"}', values: "_x8 1x50"}
       - {series: 'murakumo_availability{cluster="two",kind="service",name="test",state="unknown",instance="b"}', values: "1x60"}
       - {series: 'murakumo_finding{cluster="two",code="unwritable",problem="database",severity="critical",host="a",alias="db",alert="MurakumoOutage",instance="a"}', values: "_x8 1x50"}

@@ -2,13 +2,11 @@ package e2e
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"murakumo/internal/host/gate"
-	"murakumo/internal/testkit/compat"
 	"murakumo/test/e2e/container"
 )
 
@@ -70,7 +68,6 @@ func TestGate(t *testing.T) {
 	l.openByHand(t)
 	l.pullIn(t)
 	l.removeKey(t)
-	l.goBack(t)
 }
 
 // isGated waits until systemd on a host has the gates, or none.
@@ -180,17 +177,4 @@ func (l *gateLab) removeKey(t *testing.T) {
 	l.configure(t, h, gateUnits)
 	h.shell(t, "systemctl reload murakumo")
 	l.isGated(t, h, 2)
-}
-
-// goBack replaces the programs without a reload of systemd. The last release then takes over.
-func (l *gateLab) goBack(t *testing.T) {
-	h, last := l.standby, binariesOf(t, compat.Last())
-	for _, program := range []string{"murakumo", "mrkmctl"} {
-		container.Copy(t, filepath.Join(last, program), h.Path("/usr/bin/new"))
-		h.shell(t, "mv /usr/bin/new /usr/bin/"+program)
-	}
-	h.shell(t, "systemctl restart murakumo && ! test -e "+gate.Generator)
-	until(t, "the service moves", time.Minute, l.active.mrkmctl("move", "app"))
-	l.swap()
-	l.serves(t)
 }

@@ -258,7 +258,7 @@ func (a *Arbiter) Problems() []problem.Problem { return a.raised.Problems() }
 func newID() uint64 { return uint64(time.Now().Unix())<<32 | uint64(rand.Uint32()) }
 
 func (a *Arbiter) send(to netip.Addr, m message) {
-	switch m.Bundles = true; {
+	switch {
 	case to == a.Self:
 		a.deliver(to, m)
 	case to.IsValid():
@@ -283,9 +283,9 @@ func (a *Arbiter) sendAll(packets []packet) {
 	for r, all := range bundles {
 		bundle := func(part []message) message {
 			if len(part) == 1 {
-				return message{Arbiter: r.arbiter, Request: part[0].Request, Response: part[0].Response, Bundles: true}
+				return message{Arbiter: r.arbiter, Request: part[0].Request, Response: part[0].Response}
 			}
-			return message{Arbiter: r.arbiter, Bundle: part, Bundles: true}
+			return message{Arbiter: r.arbiter, Bundle: part}
 		}
 		if r.to == a.Self {
 			a.deliver(r.to, bundle(all))

@@ -18,8 +18,6 @@ type message struct {
 	Response *response `json:"response,omitempty"`
 	// Bundle has many requests or responses.
 	Bundle []message `json:"bundle,omitempty"`
-	// Bundles is always true. Without it, a host of 0.11 sends each request and response in a packet of its own.
-	Bundles bool `json:"bundles,omitempty"`
 }
 
 // greeting introduces a voter.
@@ -80,8 +78,6 @@ type VoterState struct {
 	// Leases are those on its disk. Perhaps no other voter has the last changes.
 	Leases map[string]Lease `json:"leases"`
 	End    LogEnd           `json:"end,omitzero"`
-	// Data is always true. Without it, a host of 0.11 takes over no database.
-	Data bool `json:"data,omitempty"`
 	// Problem is why the voter cannot vote, "" if it can.
 	Problem string `json:"problem,omitempty"`
 }
@@ -91,15 +87,7 @@ func (s VoterState) Votes() bool { return s.Problem == "" }
 
 // KnowsMore reports whether a recovery should begin with this voter, and not with another one.
 func (s VoterState) KnowsMore(than VoterState) bool {
-	if s.End != (LogEnd{}) && than.End != (LogEnd{}) {
-		return s.End.compare(than.End) > 0
-	}
-	for name, l := range s.Leases { // one has an earlier release, or nothing
-		if l.Version > than.Leases[name].Version {
-			return true
-		}
-	}
-	return len(s.Members) > 0 && len(than.Members) == 0
+	return s.End.compare(than.End) > 0
 }
 
 // Voting returns the hosts that vote, as those know that answered. After a change of the configuration, other hosts vote than it

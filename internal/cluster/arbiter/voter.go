@@ -416,7 +416,7 @@ func (v *voter) state() *VoterState {
 
 // briefState returns the state without the leases. It costs the same however many there are.
 func (v *voter) briefState() *VoterState {
-	s := &VoterState{Arbiter: v.identity.Arbiter, ID: v.identity.ID, Members: v.table.members(), End: v.logEnd(), Problem: v.problem, Data: true}
+	s := &VoterState{Arbiter: v.identity.Arbiter, ID: v.identity.ID, Members: v.table.members(), End: v.logEnd(), Problem: v.problem}
 	switch fault := v.fault(); {
 	case fault != "":
 		s.Problem = fault

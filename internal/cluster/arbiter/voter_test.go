@@ -345,10 +345,6 @@ func TestKnowsMore(t *testing.T) {
 	if !leader.KnowsMore(blank) || blank.KnowsMore(leader) || blank.KnowsMore(blank) {
 		t.Error("a new database counts")
 	}
-	released := VoterState{Members: leader.Members, Leases: before.Leases} // an earlier release does not say where its log ends
-	if !leader.KnowsMore(released) || released.KnowsMore(leader) {
-		t.Error("a voter of an earlier release with older leases counts")
-	}
 }
 
 // aValue returns a value as a node writes it.

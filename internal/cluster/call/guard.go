@@ -44,7 +44,7 @@ type seal struct {
 	Proof []byte `json:"proof"`
 }
 
-// These bytes begin the replies that are not JSON, so an earlier release takes neither for a result.
+// These bytes begin the replies that are not JSON, so nobody takes them for a result.
 const (
 	refusedReply = '!' // the name of the database follows
 	sealedReply  = '#' // a JSON string with the proof follows, then a line feed and the reply

@@ -25,7 +25,7 @@ var relayRequest = Declare[relayArgs, json.RawMessage]("relay", Direct)
 type relayArgs struct {
 	To      netip.Addr      `json:"to"`
 	Request json.RawMessage `json:"question"`
-	// Seconds is how long the caller still waits. Earlier releases do not send it.
+	// Seconds is how long the caller still waits; 0: it has no deadline.
 	Seconds float64 `json:"seconds,omitempty"`
 }
 

@@ -273,8 +273,6 @@ func (l *Leases) Fence(name string, own time.Duration) time.Duration {
 		return max(own, v.Fence)
 	case v.Released:
 		return 0
-	case own > 0: // a voter of an earlier release drops v.Fence
-		return max(v.Fence, v.Length-l.Length)
 	default:
 		return v.Fence
 	}

@@ -26,7 +26,7 @@ const (
 )
 
 // knock is what a deaf node sends in place of each packet, and knockBack the response. They say only that packets arrive. Without them, hosts behind
-// a switch that restarts would all stay silent. To earlier releases they are memberlist's nacks for pings that they do not wait for.
+// a switch that restarts would all stay silent. To memberlist they are nacks for pings that it does not wait for.
 const (
 	knock     = "\x0b\x81\xa5SeqNo\x00"
 	knockBack = "\x0b\x81\xa5SeqNo\x01"

@@ -137,8 +137,7 @@ func (r *replica) dropForgotten(e *effects, o catalog.Owner) {
 	e.touched = append(e.touched, o) // a removed node stays removed
 }
 
-// forgetRemoved clears the nodes that a peer has only because it did not see the end of their removal: it was cut off, or has an earlier
-// release, which takes them for dead from then on.
+// forgetRemoved clears the nodes that a peer has only because it did not see the end of their removal: it was cut off.
 func (r *replica) forgetRemoved(e *effects, all []setInfo, now time.Time) {
 	for _, h := range all {
 		c, _ := r.removals.get(h.owner, now)

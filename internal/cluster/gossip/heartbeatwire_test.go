@@ -21,7 +21,7 @@ func TestHeartbeatWire(t *testing.T) {
 		{
 			from: from, process: process{1 << 63, time.Hour}, number: 7,
 			set:   setInfo{owner: from, version: 7, hash: 1, digest: catalog.Digest{1, 31: 2}},
-			hears: []process{{3, time.Minute}, {4, 0}}, pause: time.Second, every: time.Second / 10, answer: true, echo: 5, undecided: true,
+			hears: []process{{3, time.Minute}, {4, 0}}, pause: time.Second, every: time.Second / 10, answer: true, echo: 5,
 		},
 	} {
 		b := h.encode()

@@ -23,7 +23,7 @@ type arrivals struct {
 	isLossy       bool
 }
 
-// note takes the serial of a heartbeat. That of an earlier release is always 0.
+// note takes the serial of a heartbeat.
 func (a *arrivals) note(serial uint64) {
 	switch {
 	case a.first == 0, serial > a.latest+silentAfter: // a silence is another problem

@@ -13,15 +13,14 @@ func TestArrivals(t *testing.T) {
 		serials []uint64
 		isLossy bool
 	}{
-		"all":                {upTo(100, 7), false},
-		"an earlier release": {make([]uint64, 20), false},
-		"a short cut":        {upTo(20, 1, 10), false},
-		"another order":      {[]uint64{1, 3, 2, 5, 4, 7, 6, 9, 8, 11, 10, 13, 12}, false},
-		"too few":            {[]uint64{1, 3, 5, 7, 9, 11}, false},
-		"five gaps":          {[]uint64{1, 4, 7, 10, 12, 14}, true},
-		"two are left":       {upTo(74, 1, 4, 7, 10, 12, 14), true},
-		"one is left":        {upTo(75, 1, 4, 7, 10, 12, 14), false},
-		"then a silence":     {[]uint64{1, 4, 7, 10, 12, 14, 40}, false},
+		"all":            {upTo(100, 7), false},
+		"a short cut":    {upTo(20, 1, 10), false},
+		"another order":  {[]uint64{1, 3, 2, 5, 4, 7, 6, 9, 8, 11, 10, 13, 12}, false},
+		"too few":        {[]uint64{1, 3, 5, 7, 9, 11}, false},
+		"five gaps":      {[]uint64{1, 4, 7, 10, 12, 14}, true},
+		"two are left":   {upTo(74, 1, 4, 7, 10, 12, 14), true},
+		"one is left":    {upTo(75, 1, 4, 7, 10, 12, 14), false},
+		"then a silence": {[]uint64{1, 4, 7, 10, 12, 14, 40}, false},
 	} {
 		var a arrivals
 		for _, serial := range c.serials {

@@ -6,8 +6,7 @@ import (
 	"murakumo/internal/core/catalog"
 )
 
-// messageHeader starts a message of another part of the daemon. No heartbeat begins with a zero, and
-// older releases ignore it.
+// messageHeader starts a message of another part of the daemon. No heartbeat begins with a zero.
 const messageHeader = heartbeatHeader + "\x00"
 
 // maxMessage is the longest message: a UDP packet with encryption. IP divides it where needed.

@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/cluster/gossip/seal"
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
 )
 
 // probeTimeout is for one initial node.
@@ -35,8 +36,8 @@ func Probe(ctx context.Context, cfg *config.Config) error {
 const emptyState = "\x06\x83\xa5Nodes\x00\xacUserStateLen\x00\xa4Join\xc3"
 
 // Survey returns the record sets of the cluster of a configuration, to a host without a daemon,
-// which does not become a member. missing are the nodes whose sets were not sent: an earlier
-// release sends only the small ones.
+// which does not become a member. missing are the nodes whose sets were not sent: the
+// response has a limit.
 func Survey(ctx context.Context, cfg *config.Config) (sets []*catalog.Set, missing []catalog.Owner, err error) {
 	m, err := askState(ctx, cfg)
 	if err != nil {
@@ -67,8 +68,8 @@ func AskVoters(ctx context.Context, cfg *config.Config) ([]netip.Addr, error) {
 // ErrVotersUnknown is returned if a node accepts the auth-key, and then does not send its state.
 var ErrVotersUnknown = errors.New("it accepts the key, but has not answered the question for its voters")
 
-// ErrTooOld is returned for a node that does not name its voters, as each does since 0.11.
-var ErrTooOld = errors.New("a release before 0.11 runs there: upgrade all hosts to 0.11 or later first")
+// ErrTooOld is returned for a node that does not name its voters.
+var ErrTooOld = errors.New("a release before " + problem.OldestPeer + " runs there: upgrade all hosts to " + problem.OldestPeer + " or later first")
 
 // errOtherKey is what it usually means if a node closes the connection without a response.
 var errOtherKey = errors.New("has another auth-key")

@@ -2,10 +2,8 @@ package gossip
 
 import (
 	"testing"
-	"time"
 
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/core/catalog/wire"
 )
 
 // A forged set with the 64-bit hash of the real one is noticed.
@@ -29,14 +27,4 @@ func TestReplicaNoticesForgedSet(t *testing.T) {
 	forged.digest[31] = 1
 	b.hear(message{via: third, kind: kindState, held: []setInfo{forged}})
 	b.expect(t, "a forged set of this node", b.dueRequests(b.now), "request to 10.0.0.3")
-}
-
-// Release 0.11 shortens a high age in field 5, and has the whole one in field 7.
-func TestWholeAge(t *testing.T) {
-	const whole = 72 * time.Hour
-	b := appendSetInfo(nil, setInfo{owner: there, status: catalog.Dead, age: 23 * time.Hour})
-	h, err := decodeSetInfo(wire.AppendUint(b, 7, uint64(whole.Milliseconds())))
-	if err != nil || h.age != whole {
-		t.Errorf("got %v, %v; want %v", h.age, err, whole)
-	}
 }

@@ -54,9 +54,8 @@ func (h *heartbeats) noteEcho(b heartbeat, now time.Time) {
 		return
 	}
 	t.open = t.open[i:]
-	if !b.undecided || b.company != 0 { // otherwise it may yet yield without asking
-		t.Echoed, t.EchoOf = t.open[0].version, t.open[0].at
-	}
+	t.Echoed = t.open[0].version
+	t.EchoOf = t.open[0].at
 	at := now.Add(min(0, t.open[0].at.Sub(now)+echoWithin*patience/silentAfter))
 	if at.Sub(t.Direct) >= patience/2 {
 		t.since = at

@@ -87,25 +87,8 @@ func TestHeartbeatThatWaited(t *testing.T) {
 		if age := proofAge(a, b); age < 5*time.Second {
 			t.Errorf("the proof is %v old", age)
 		}
-		if first := beatOf(t, a, b); first.company != stoodStill || !first.undecided {
+		if first := beatOf(t, a, b); first.company != stoodStill {
 			t.Errorf("its first heartbeat is %+v", first)
-		}
-	})
-}
-
-// TestEarlierReleaseDecidesFirst: its echo counts as an answer only when it will not yield any more.
-func TestEarlierReleaseDecidesFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := tripNodes(2)
-		a, earlier := n[0], n[1]
-		for _, undecided := range []bool{true, false} {
-			beatFor(t, tripEvery, [2]*heartbeats{a, earlier})
-			b := beatOf(t, earlier, a)
-			b.company, b.undecided = 0, undecided
-			a.receive(b, time.Now())
-			if got := a.life(earlier.self); got.EchoOf.IsZero() != undecided || got.Proved.IsZero() {
-				t.Errorf("undecided: %v: %+v", undecided, got)
-			}
 		}
 	})
 }

@@ -29,7 +29,7 @@ import (
 //	  Held     goodbye = 7;         // the owner leaves; version of its set
 //	  State    state = 8;           // the exchange
 //	  repeated Forget forget = 9;
-//	  Conflict    conflict = 10;          // only with an announce, so that earlier releases ignore it
+//	  Conflict    conflict = 10;          // only with an announce
 //	}
 //	message Conflict {                 // two hosts use one address
 //	  bytes address = 1;
@@ -42,7 +42,7 @@ import (
 //	  uint32  status = 4;           // catalog.Status, in a State
 //	  uint64  age = 5;              // milliseconds since the status, in a State
 //	  bytes   digest = 6;           // likewise
-//	  uint64  whole_age = 7;        // replaces age; 0.11 sends it for about a day and more
+//	  reserved 7;
 //	}
 //	message Removal {
 //	  bytes  target = 1;
@@ -348,7 +348,7 @@ func appendValid[E any](all []E, b []byte, decode func([]byte) (E, error)) ([]E,
 
 func decodeSetInfo(b []byte) (setInfo, error) {
 	var h setInfo
-	err := wire.Fields(b, 7, wire.Once, func(f wire.Field) error {
+	err := wire.Fields(b, 6, wire.Once, func(f wire.Field) error {
 		var err error
 		var v uint64
 		switch f.Number {
@@ -361,7 +361,7 @@ func decodeSetInfo(b []byte) (setInfo, error) {
 		case 4:
 			v, err = f.Uint(math.MaxUint8)
 			h.status = catalog.Status(v)
-		case 5, 7:
+		case 5:
 			h.age, err = age(f)
 		case 6:
 			var d []byte

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// format is the format of the file. A file without a format has format 1. New fields need no new format: an earlier
-// release keeps them in the file, so they return with the next upgrade. Raise it if a field gets another meaning.
+// format is the format of the file. A file without a format has format 1. New fields need no new format: a release
+// that lacks them keeps them in the file, so they return with the next upgrade. Raise it if a field gets another meaning.
 const format = 1
 
 // decode reads a file of this or another release. later is the format of a file that only a later release

@@ -47,6 +47,9 @@ func testReleasedState(t *testing.T, r compat.Release) {
 		t.Fatal(err)
 	}
 	want["format"] = 1.0
+	if kept, found := want["kept"].(map[string]any); found {
+		delete(kept, "heard") // only 0.11 reads it, within seconds after a restart
+	}
 	if now, log, _ := rewritten(t, released); !reflect.DeepEqual(now, want) || log != "" {
 		t.Errorf("got %v, want %v, log %q", now, want, log)
 	}

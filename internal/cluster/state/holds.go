@@ -14,7 +14,7 @@ import (
 // Hold is an operator's order that this node does not become active.
 type Hold struct {
 	Kind cause.Order `json:"kind"`
-	// Since is when it began; zero from an earlier release.
+	// Since is when it began; zero in stored data of 0.8.
 	Since time.Time `json:"since,omitzero"`
 	// Until is when it ends; zero: when the operator ends it.
 	Until time.Time `json:"until,omitzero"`

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"net/netip"
 	"os"
 	"strings"
 	"time"
@@ -23,8 +22,6 @@ type Kept struct {
 	Duty   map[string]bool `json:"duty,omitempty"`
 	// Leases are those of exclusive aliases that this run still held.
 	Leases map[string]lease.Handover `json:"leases,omitempty"`
-	// Heard are the hosts whose heartbeats arrived until this run stopped deciding. Only 0.11 writes and reads them.
-	Heard []netip.Addr `json:"heard,omitempty"`
 }
 
 // HealthOf returns the health that the last run left, or HealthUnknown.

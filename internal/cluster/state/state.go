@@ -96,7 +96,7 @@ type stateData struct {
 	Holds map[string]Hold `json:"holds,omitempty"`
 	// Databases has the system identifiers of the databases that were seen last, by alias.
 	Databases map[string]string `json:"databases,omitempty"`
-	// Marks has what this host knows about the data of each of them. Earlier releases wrote none.
+	// Marks has what this host knows about the data of each of them. Stored data of 0.10 may have none.
 	// The field has to stay before Peers, see hasCarriedMarks.
 	Marks map[string]json.RawMessage `json:"marks,omitempty"`
 	// Losses has what each of them has lost, until an operator clears it.
@@ -120,7 +120,7 @@ type stateData struct {
 	ClaimedPorts []string `json:"claimed_ports,omitempty"`
 	// LeftDNSPort is the DNS port, if a service that a check tests there has had it.
 	LeftDNSPort LeftPort `json:"left_dns_port,omitzero"`
-	// DNSAccess is that of the latest configuration. Earlier releases wrote none.
+	// DNSAccess is that of the latest configuration. Stored data of 0.10 have none.
 	DNSAccess *DNSAccess `json:"dns_access,omitempty"`
 	// ProvenChecks has by alias the fingerprint of the client check that is known to have succeeded.
 	ProvenChecks map[string]string `json:"proven_checks,omitempty"`

@@ -53,7 +53,7 @@ func TestJudge(t *testing.T) {
 	}{
 		"served":                  {Sight{Services: pair}, service, Up},
 		"harm on the active host": {Sight{Services: pair, Problems: []problem.Problem{missing.At(a)}}, service, Down},
-		"of an earlier release":   {Sight{Services: pair, Problems: []problem.Problem{earlier.At(a)}}, service, Down},
+		"only its row has harm":   {Sight{Services: pair, Problems: []problem.Problem{earlier.At(a)}}, service, Down},
 		"unplugged, before it misses a host": {
 			Sight{Services: web(as(own, roster.Inactive), as(alive(b), roster.Standby)), Problems: []problem.Problem{unplugged.At(a)}}, service, Unknown,
 		},

@@ -16,8 +16,8 @@ type Digest [sha256.Size]byte
 
 // Revision is what nodes compare to find out which of them has the newer set of an owner.
 //
-// Hash has 64 bits and can be forged within seconds, so only the digest tells whether two sets are the same. But 0.11
-// orders the sets of one version by the hash first, and all nodes must agree on that order.
+// Hash has 64 bits and can be forged within seconds, so only the digest tells whether two sets are the same. But hosts of 0.12
+// order the sets of one version by the hash first, and all nodes must agree on that order.
 type Revision struct {
 	Version uint64
 	Hash    uint64

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// maxText is the longest Text, in bytes. A response over UDP must have room for it, and earlier
-// releases must keep it as an unknown field.
+// maxText is the longest Text, in bytes. A response over UDP must have room for it.
 const maxText = 1024
 
 // Text is the data of a TXT record: strings of at most 255 bytes, each after a byte with its

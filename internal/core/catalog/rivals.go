@@ -3,7 +3,7 @@ package catalog
 import "slices"
 
 // This file has the aliases that are active once in each site. Of rivals, only one may be active. Two candidates are rivals
-// unless both publish [Candidate.PerSite] and their sites differ. So a node that lacks the key, or has an earlier release, is
+// unless both publish [Candidate.PerSite] and their sites differ. So a node that lacks the key is
 // the rival of all: a mistake can leave a site without an active node, and never gives it two.
 
 // ActiveIn returns the site for which the owner would be active, "" for the whole cluster.

@@ -8,9 +8,8 @@ import (
 
 // This file has the names of wildcards (RFC 4592), such as *.apps.
 //
-// Earlier releases refuse a whole set if one name has an asterisk. So a wildcard travels with
-// another first label, and with a priority that they do not know: they keep and pass on such a
-// record, and never use it. Each record still has exactly one encoding.
+// Hosts of 0.12 refuse a whole set if one name has an asterisk. So a wildcard travels with
+// another first label, and with a priority of its own. Each record still has exactly one encoding.
 
 const (
 	wildcardPrefix = "*."

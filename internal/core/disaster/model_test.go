@@ -236,13 +236,11 @@ func TestSeats(t *testing.T) {
 		name           string
 		voters, seated []int // without seated, the configured voters vote
 		up             []int // the first one has the primary
-		earlier        int   // has an earlier release
 		want           []int
 	}{
 		{name: "at home", voters: []int{1, 2, 3}, up: []int{1, 2, 3, 4, 5, 6}},
 		{name: "a voter in each site", voters: []int{1, 4, 7}, up: []int{4, 1, 2, 5, 6, 7}},
 		{name: "a drill", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3, 5, 6}, want: []int{4, 5, 6}},
-		{name: "a drill with an earlier release", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3, 5, 6, 7}, earlier: 7},
 		{name: "a drill to two hosts", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3, 5}, want: []int{1, 4, 5}},
 		{name: "a drill to one host", voters: []int{1, 2, 3}, up: []int{4, 1, 2, 3}},
 		{name: "three are left", voters: []int{1, 2, 3}, seated: []int{5}, up: []int{5, 4, 6}, want: []int{4, 5, 6}},
@@ -254,7 +252,7 @@ func TestSeats(t *testing.T) {
 	} {
 		reports := map[netip.Addr]Report{}
 		for i, n := range c.up {
-			reports[address(n)] = Report{HasPrimary: i == 0, IsEarlier: n == c.earlier}
+			reports[address(n)] = Report{HasPrimary: i == 0}
 		}
 		l := layoutOf(1, c.voters...)
 		if c.seated != nil {

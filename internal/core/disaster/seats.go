@@ -13,10 +13,7 @@ func Seats(l Layout, isAway bool, reports map[netip.Addr]Report) []netip.Addr {
 	eligible := slices.Clone(l.Seated) // a silent voter keeps its seat
 	var primaries []netip.Addr
 	for host, r := range reports {
-		if r.IsEarlier && !isAway {
-			return nil
-		}
-		if !r.IsEarlier && !slices.Contains(eligible, host) && (l.SiteOf(host) != "" || slices.Contains(l.Voters, host)) {
+		if !slices.Contains(eligible, host) && (l.SiteOf(host) != "" || slices.Contains(l.Voters, host)) {
 			eligible = append(eligible, host)
 		}
 		if r.HasPrimary {

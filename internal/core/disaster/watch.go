@@ -48,8 +48,6 @@ type Report struct {
 	// HasPrimary reports that the host runs a primary now, SawPrimary that its daemon has seen one anywhere.
 	HasPrimary bool `json:"primary,omitempty"`
 	SawPrimary bool `json:"saw_primary,omitempty"`
-	// IsEarlier stands for the response of an earlier release, which asks only the configured voters.
-	IsEarlier bool `json:"-"`
 }
 
 // Watch is what one run of a daemon knows. Its times are those of a clock that also runs during suspend.

@@ -25,7 +25,7 @@ import (
 //	                                   this node, 10.0.0.2; crowded: some candidates are far
 //	other ADDR PRIORITY healthy|unhealthy [taking|active|still active|releasing|inactive] [failed] [unready]
 //	                                   [released] [deaf] [old] [plain] [stale] [relayed] [exclusive] [drained] [far] [alone]
-//	                                   [intends] [behind] [current] [company=N] [earlier] [serving]
+//	                                   [intends] [behind] [current] [company=N] [serving]
 //	                                   another node: what it does, whether its on-activate
 //	                                   failed, whether it does not hear us, and whether its
 //	                                   file has the older form, or no hook for the alias;
@@ -35,7 +35,7 @@ import (
 //	                                   deaf: it has heard no node for takeover-after, and that goes on; with sends, its heartbeats arrive;
 //	                                   behind: its latest records have not arrived, as with all after a stall;
 //	                                   current: it has answered a heartbeat of just now;
-//	                                   company: 2 by default, as that of this node; earlier: of an earlier release;
+//	                                   company: 2 by default, as that of this node;
 //	                                   far: this node does not ask it for heartbeats
 //	rule takes-back programs           see DutyRule
 //	me … deaf                          no packet arrives at this machine
@@ -449,9 +449,6 @@ func companyOf(words []string) uint64 {
 			n, _ := strconv.ParseUint(value, 10, 16)
 			return n
 		}
-	}
-	if slices.Contains(words, "earlier") {
-		return 0
 	}
 	return 2
 }

@@ -12,8 +12,8 @@ import (
 // This file orders the candidates of one priority by their ranks. A rank can change with the results of checks, and never keeps a
 // node from the duty: the best node takes it, however low its rank is.
 //
-// All nodes have to find the same order. Otherwise two of them take the duty, or each waits for the other. An earlier release
-// publishes no rank and ignores those of others. So ranks count only while each candidate has one.
+// All nodes have to find the same order. Otherwise two of them take the duty, or each waits for the other. A node whose file
+// has no rank publishes none. So ranks count only while each candidate has one.
 
 // lacksRank reports whether a candidate keeps ranks from counting.
 func (c Candidate) lacksRank() bool { return c.Rank == 0 && !c.Left }

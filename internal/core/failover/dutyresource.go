@@ -100,8 +100,8 @@ func (d *dutyStep) noteRelief() {
 	}
 }
 
-// awaitsRelief reports whether this node stays active although it has failed. A standby of an earlier
-// release does not relieve it, and gets the duty after takeover-after.
+// awaitsRelief reports whether this node stays active although it has failed. A standby that
+// does not relieve it gets the duty after takeover-after.
 func (d *dutyStep) awaitsRelief() bool {
 	serves := d.at.Healthy && d.at.Unreachable == "" && !d.at.Drained
 	return serves && !d.Offered.IsZero() && d.now.Sub(d.Offered) < d.rule.TakeoverAfter

@@ -32,9 +32,6 @@ func (d *dutyStep) yieldsTo(c Candidate) (why cause.Cause, yields bool) {
 	return cause.Second.By(c.Owner), d.outlasts(c)
 }
 
-// isEarlier reports whether a candidate has an earlier release, which acts without asking.
-func (c Candidate) isEarlier() bool { return c.Company == 0 }
-
 // outlasts reports whether a rival stays active, and not this node.
 func (d *dutyStep) outlasts(c Candidate) bool {
 	self := d.self()
@@ -42,7 +39,7 @@ func (d *dutyStep) outlasts(c Candidate) bool {
 	case d.rule.Follows && c.Follows: // the later one was promoted later: the other one has not heard of that yet
 		return cmp.Or(compareBool(c.isChosen(), d.at.Healthy), compareBool(!c.Alone, !self.Alone),
 			cmp.Compare(d.Activated, c.Activated), c.compare(self)) < 0
-	case d.rule.Exclusive, c.isEarlier(): // the order in which that one decides
+	case d.rule.Exclusive:
 		return c.before(self)
 	}
 	return c.compareHolders(self) < 0

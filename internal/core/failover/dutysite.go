@@ -27,8 +27,8 @@ func (d *dutyStep) noteHome() {
 	}
 }
 
-// away returns how far back this node goes for its site. Sites count only while each candidate has one: an earlier release has
-// none, and would find another order. With preempt, merit counts first, because the duty would move to the better node anyway.
+// away returns how far back this node goes for its site. Sites count only while each candidate has one: a node without
+// one would find another order. With preempt, merit counts first, because the duty would move to the better node anyway.
 func (d *dutyStep) away() catalog.Away {
 	if d.at.Site == "" || d.Home == "" || d.Home == d.at.Site || d.hasDuty() {
 		return catalog.AtHome

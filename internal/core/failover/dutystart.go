@@ -75,7 +75,7 @@ func (d *dutyStep) followed(ev HookEnded) {
 	}
 }
 
-// IsOwing reports whether on-inactivate has to run for an earlier run. Earlier releases did not write Owes, but the last
+// IsOwing reports whether on-inactivate has to run for an earlier run. Stored data of 0.7 lack Owes, but the last
 // transition shows it.
 func (m Memory) IsOwing() bool { return m.Owes || m.Activated > 0 && m.Activated == m.Number }
 

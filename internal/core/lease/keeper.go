@@ -21,7 +21,7 @@ const (
 	// giveBackFor is how long a driver that has ended tries to write that its lease is released. That outlasts an election, and a
 	// SwapAll that gets no answer.
 	giveBackFor = MinLength + time.Second
-	// maxMessages bounds the messages of other nodes that wait. An earlier release sends one for each lease.
+	// maxMessages bounds the messages of other nodes that wait.
 	maxMessages = 4096
 )
 

@@ -21,7 +21,7 @@ type Value struct {
 	// Length is how long others wait after a renewal. It includes Fence.
 	Length time.Duration `json:"Length"`
 	// Fence is the part of Length that is for the watchdog of the holder. No rule of safety reads it:
-	// a voter of an earlier release drops it.
+	// stored data of 0.10 lack it.
 	Fence time.Duration `json:"Fence,omitempty"`
 	// Candidates are the nodes that may take the lease after a silence, ascending, with the
 	// holder.
@@ -234,7 +234,7 @@ type Handover struct {
 	Value     Value
 	Version   Version
 	Open      []openSwap
-	// Length, Fence and UnitsMayRun are those of the wish. Earlier releases hand over none of them.
+	// Length, Fence and UnitsMayRun are those of the wish. Stored data of 0.10 have none of them.
 	Length      time.Duration `json:",omitempty"`
 	Fence       time.Duration `json:",omitempty"`
 	UnitsMayRun bool          `json:",omitempty"`

@@ -208,7 +208,7 @@ func (f Fault) sentence() string {
 }
 
 // String returns all reasons with their remedies as one sentence, or "". That is the form for
-// errors, logs, and the text fields that programs and earlier releases read.
+// errors, logs, and the text fields that programs and hosts of 0.12 read.
 func (all Faults) String() string {
 	var sentences []string
 	for _, f := range all {

@@ -174,7 +174,7 @@ var (
 	})
 )
 
-// OldestPeer is the oldest release whose hosts work together with this one: the last release.
+// OldestPeer is the oldest release whose hosts work together with this one.
 const OldestPeer = "0.12"
 
 // The arguments of these rows.

@@ -25,8 +25,8 @@ type Problem struct {
 	Peers     []netip.Addr      `json:"peers,omitempty"`
 	Since     time.Time         `json:"since,omitzero"` // zero: not known
 	Arguments map[string]string `json:"arguments,omitempty"`
-	// Faults are its precise causes, if they are known. An argument has them as a sentence, too, which
-	// earlier releases show.
+	// Faults are its precise causes, if they are known. An argument has them as a sentence, too, for
+	// the texts of its row.
 	Faults Faults `json:"faults,omitempty"`
 	// Run names the run of a server in which it was found; "": it is about none. It stays on its host.
 	Run string `json:"-"`
@@ -83,7 +83,7 @@ func (p Problem) InManner(manner string) Problem {
 	return p
 }
 
-// Harm returns what the problem means for clients, also if an earlier release has sent it without that.
+// Harm returns what the problem means for clients, or else what its row says.
 func (p Problem) Harm() Harm {
 	if p.Clients != Harmless {
 		return p.Clients

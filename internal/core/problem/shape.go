@@ -10,6 +10,6 @@ var (
 	WithoutSite = Define[OfAlias](Row{
 		Code: "without-site", Kind: KindDatabase, Severity: Warning,
 		Title:  "{host} has no site, so it counts as neither near nor far for {alias}",
-		Remedy: "Write site and sites into its files as on the other data hosts, and restart murakumo there. An earlier release needs an upgrade first.",
+		Remedy: "Write site and sites into its files as on the other data hosts, and restart murakumo there.",
 	})
 )

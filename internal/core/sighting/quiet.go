@@ -189,7 +189,7 @@ func (q inquiry) hitsClients(c Sighting[Cause]) bool {
 	if log.served(o.Subject, from, earliest(at.Add(moment), o.To.Add(-moment))) {
 		return true
 	}
-	// The log of the host that served can be missing, and those of earlier releases do not say it.
+	// The log of the host that served can be missing, and stored data of 0.11 do not say it.
 	servedBefore := func(l Log) bool { return l.served(o.Subject, o.From.Add(-moment), o.From) }
 	isNear := !isOlder && (isOfSubject || c.From.Sub(o.From) < together)
 	return isNear && q.isCandidate(c.Saw) && !slices.ContainsFunc(q.Logs, servedBefore)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Earlier releases recorded the position of the last copy in the state directory. This file reads
+// Stored data of 0.10 have the position of the last copy in the state directory. This file reads
 // and removes such a record.
 
 // CopyFile returns the path of the record.

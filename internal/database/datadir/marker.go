@@ -19,10 +19,10 @@ import (
 // The marker of a repair is both an extended attribute of the data directory and a file in the
 // state directory. The attribute survives the loss of the state directory, as in a container
 // without a volume for it. The file survives a copy of the data to another disk. The marker of a
-// copy is among the data: see unfinished.go. Earlier releases used the attribute or the file for a
+// copy is among the data: see unfinished.go. Stored data of 0.10 use the attribute or the file for a
 // copy, too. Data with such a marker do not count, but are not deleted.
 
-// begun is the content of the marker file of an earlier release once its copy has written to the
+// begun is the content of the marker file in stored data of 0.10, once its copy has written to the
 // data directory. Before that, the file was empty.
 const begun = "begun"
 

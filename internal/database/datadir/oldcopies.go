@@ -16,7 +16,7 @@ import (
 
 // This file bounds the number of old copies: data that a copy has set aside. The state directory has
 // a list of the old copies that may go. Nothing is deleted for its name or its age, so whatever is
-// not on the list stays: the work of a person, of an earlier release, or of a daemon that crashed
+// not on the list stays: stored data of 0.10, the work of a person, or that of a daemon that crashed
 // before it had written the list.
 
 // oldCopy is an entry of that list. It is stored, so the JSON names never change.

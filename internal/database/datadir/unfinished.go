@@ -61,7 +61,7 @@ func (d *Dir) beginCopy() error {
 	}); err != nil {
 		return err
 	}
-	return d.unmark(Copying) // of an earlier release
+	return d.unmark(Copying) // in stored data of 0.10
 }
 
 // deleteUnfinished deletes the directory of a copy.

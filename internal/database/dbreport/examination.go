@@ -39,8 +39,7 @@ type Examination struct {
 	Has map[string]bool `json:"has,omitempty"`
 	// Collations has the host's version of each collation that the data use.
 	Collations map[string]string `json:"collations,omitempty"`
-	// Limits are the settings that must be at least as high on a replica as on its primary. Earlier
-	// releases compare them.
+	// Limits are the settings that must be at least as high on a replica as on its primary.
 	Limits map[string]int `json:"limits,omitempty"`
 	// Lowered are the limits that a primary's configuration files set below their running values. A
 	// move cannot bring them into effect.
@@ -53,7 +52,7 @@ type Examination struct {
 	Slots []Slot `json:"slots,omitempty"`
 	// Access are the rules that admit remote clients, if replication does not carry them.
 	Access []string `json:"access,omitempty"`
-	// Rules decide which remote clients get in. Earlier releases send only Access.
+	// Rules decide which remote clients get in.
 	Rules hba.Rules `json:"rules,omitzero"`
 	// Free and Size are in bytes. They describe the disk of the data or of the log, whichever is fuller.
 	Free uint64 `json:"free"`
@@ -69,7 +68,7 @@ type Examination struct {
 
 	// The daemon fills in the remaining fields.
 
-	// Held is when the server was seen to have what hosts compare. Earlier releases do not send it.
+	// Held is when the server was seen to have what hosts compare.
 	Held Period `json:"held,omitzero"`
 	// MayDiffer is the key may-differ of the host.
 	MayDiffer []string `json:"may_differ,omitempty"`
@@ -83,7 +82,7 @@ type Examination struct {
 	Locked    *Lock     `json:"locked,omitempty"`
 	// ClientErrors are those that the server has counted.
 	ClientErrors database.ClientErrors `json:"client_errors,omitzero"`
-	// MistakeText is Mistake as a sentence. Earlier releases send and read only this.
+	// MistakeText is Mistake as a sentence. Hosts of 0.12 read it.
 	MistakeText string `json:"mistake,omitempty"`
 	// ErrorFaults are the faults behind Error.
 	ErrorFaults problem.Faults `json:"error_faults,omitempty"`
@@ -91,7 +90,7 @@ type Examination struct {
 	Closed []Closed `json:"closed,omitempty"`
 	// OrphanedCommits explains that the primary lacks confirmed commits of this host, and what to do.
 	OrphanedCommits string `json:"keeps,omitempty"`
-	// Unready, Waits and Blocked repeat the [Summary], for the API and for earlier releases.
+	// Unready, Waits and Blocked repeat the [Summary], for the API.
 	Unready string `json:"unready,omitempty"`
 	Waits   string `json:"waits,omitempty"`
 	Blocked bool   `json:"blocked,omitempty"`

@@ -45,7 +45,7 @@ const (
 )
 
 // Summary is what a host reports about its database without asking the server. Hosts send it in
-// response to the request "databases", as earlier releases do.
+// response to the request "databases".
 type Summary struct {
 	Role Role `json:"role"`
 	// Kind is the configuration key of the product.
@@ -84,8 +84,6 @@ type Summary struct {
 	Outsiders int `json:"outsiders,omitempty"`
 	// Needed reports that the primary has confirmed transactions that no replica is known to have.
 	Needed bool `json:"needed,omitempty"`
-
-	// Earlier releases send none of the remaining fields.
 
 	// StoredGroups are the sync groups of a primary that a takeover goes by. They lag behind SyncReplicas.
 	StoredGroups []database.SyncGroup `json:"stored_groups,omitempty"`
@@ -166,7 +164,7 @@ type Summary struct {
 }
 
 // SummaryFaults has the faults behind the text fields of a [Summary] with the same names. A text
-// without faults is no report of a driver, or comes from an earlier release.
+// without faults is no report of a driver.
 type SummaryFaults struct {
 	Why       problem.Faults `json:"why,omitempty"`
 	Unready   problem.Faults `json:"unready,omitempty"`

@@ -149,8 +149,8 @@ func (a *ackRecord) markerFor(syncPeriod string) ackMarker {
 	return choose(syncPeriod == "1", relayLogSynced, cachedBy(a.bootID, a.process.runID()))
 }
 
-// keepCurrent corrects the marker of a replica that acknowledges commits. An earlier release has
-// written another one, and an operator can switch sync_relay_log off in the running server.
+// keepCurrent corrects the marker of a replica that acknowledges commits. Stored data of 0.11
+// have another one, and an operator can switch sync_relay_log off in the running server.
 //
 // A server can also start with semi-synchronous replication switched on. So unless the replica
 // streams, the marker can only become weaker: it may be the evidence of a power failure.

@@ -71,7 +71,7 @@ func (f ackFacts) isSameBoot() bool {
 // their file system has stayed mounted.
 func (f ackFacts) isSameRun() bool {
 	_, run := f.marker.writer()
-	if run == "" { // 0.11 has named only the boot. No server starts its receiver by itself
+	if run == "" { // stored data of 0.11 name only the boot. No server starts its receiver by itself
 		return f.isSameBoot() && f.replica["Replica_IO_Running"] != "No"
 	}
 	return f.isSameBoot() && run == f.run

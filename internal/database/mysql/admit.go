@@ -92,7 +92,7 @@ func (a *accounts) admit(ctx context.Context, c *session, timeline uint64, group
 const switchTimeout = 4 * time.Second
 
 // disconnectLateMembers ends the earlier connections of new members that have not reconnected in
-// time. The daemon of an earlier release reconnects only then.
+// time, as when their daemons hang.
 func (a *accounts) disconnectLateMembers(ctx context.Context, c *session, st database.Status) error {
 	since := map[netip.Addr]time.Time{}
 	var late []string

@@ -83,7 +83,7 @@ func (b *binlog) verify(ctx context.Context, c *session) error {
 		return otherLog.With(logName{Product: b.install.productName(), Log: name, File: b.namesFile()}).Err()
 	} else if row[1] != "" {
 		return nil
-	} else if err != nil { // an earlier release has started it with a new one
+	} else if err != nil { // in stored data of 0.10, it can have started with a new one
 		return emptyLog.With(logRebuild{Log: name, Advice: b.opts.RebuildAdvice()}).Err()
 	}
 	return b.checkPresent().Err()
@@ -98,8 +98,8 @@ func (b *binlog) whyOff(ctx context.Context, c *session) problem.Faults {
 	return append(off, b.unlogged.fault()...)
 }
 
-// newestLog returns the most recently written binary log in dirs, or "". Earlier releases recorded
-// no name, and could start the server with a new log or with none. Call it as the owner of the
+// newestLog returns the most recently written binary log in dirs, or "". Stored data of 0.10 may
+// have no name, and the server can have started with a new log or with none. Call it as the owner of the
 // data.
 func newestLog(dirs ...string) (name string) {
 	var newest time.Time

@@ -134,7 +134,7 @@ func (cp *copier) receive(ctx context.Context, from database.Source) (err error)
 // killLeftovers kills the programs of an earlier copy. They outlive a killed daemon, and would
 // overwrite files of this copy.
 func (cp *copier) killLeftovers() error {
-	for _, path := range []string{cp.dir.Unfinished(), cp.opts.DataDir} { // an earlier release copied into DataDir
+	for _, path := range []string{cp.dir.Unfinished(), cp.opts.DataDir} { // stored data of 0.10 can be a copy into DataDir
 		earlier := &datadir.Dir{Path: path, Programs: []string{"mbstream", "mariadb-backup"}}
 		if err := earlier.Kill(0); err != nil {
 			return err

@@ -63,7 +63,7 @@ func (b *binlog) pathToKeep() string {
 	return b.externalPath()
 }
 
-// readCopyID returns the copy ID in a file, or "": earlier releases did not write it.
+// readCopyID returns the copy ID in a file, or "": stored data of 0.10 may lack it.
 func (b *binlog) readCopyID(file string) (string, error) {
 	text, err := readMetadata(b.dir, file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -82,7 +82,7 @@ func (b *binlog) writeCopyID(file, id string) error {
 func isOlderCopy(err error) bool { return olderCopy.In(problem.FaultsIn(err)) }
 
 // verifyPairing returns the fault olderCopy if the binary log belongs to another copy of the data.
-// Earlier releases used the time as the ID, and stored the last copy's ID in the state directory:
+// Stored data of 0.10 have the time as the ID, and the last copy's ID in the state directory:
 // older data do not count.
 func (b *binlog) verifyPairing() error {
 	if !b.identity.isAdopted() { // an operator chooses restored data, with any log

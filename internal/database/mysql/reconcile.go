@@ -43,7 +43,7 @@ func (rc *reconciler) reconcile(ctx context.Context) {
 		if c == nil || !st.Up || !rc.identity.isAdopted() {
 			return
 		}
-		// The watermark replaces this file of an earlier release.
+		// The watermark replaces this file among the stored data of 0.10.
 		if rc.dir.Copied() != "" && rc.binlog.verifyPairing() == nil {
 			_ = rc.dir.ForgetCopy()
 		}
@@ -125,7 +125,7 @@ func (rc *reconciler) reconcileReplica(ctx context.Context, c *session, st datab
 	if st.SourceTimeline != 0 {
 		err = errors.Join(err, rc.acks.keepCurrent(ctx, c, st), rc.acks.endIfCaughtUp(ctx, c))
 	}
-	// An earlier release may have written the option file, and the next start has to be right.
+	// The option file may be among the stored data of 0.12, and the next start has to be right.
 	if st.SourceTimeline != 0 && rc.optionFileRun != st.RunID {
 		if rc.optionFile.write() == nil {
 			rc.optionFileRun = st.RunID

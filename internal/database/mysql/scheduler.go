@@ -47,7 +47,7 @@ func queryEvents(ctx context.Context, c *session, query template) (all []event, 
 }
 
 // recordedEvents returns the events that ran on the last primary. found is false if no primary has
-// recorded any: its scheduler never ran, or it had an earlier release.
+// recorded any: its scheduler never ran, or these are stored data of 0.10.
 func recordedEvents(ctx context.Context, c *session) (all []event, found bool, err error) {
 	all, err = queryEvents(ctx, c, "SELECT db, name FROM murakumo.event")
 	if isError(err, noTable, noDatabase) {

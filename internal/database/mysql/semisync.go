@@ -126,7 +126,7 @@ func (ss *semiSync) readPrimaryStatus(ctx context.Context, c *session, vars vari
 	}
 	st.ConnInfo += " log=" + at.String() + " confirm=" + strings.Join(names, ",")
 	if port := ss.donor.port(); port != 0 {
-		st.ConnInfo += fmt.Sprintf(" copy=%d "+detachedProtocol, port) // without that word, 0.11 asks for another kind of copy
+		st.ConnInfo += fmt.Sprintf(" copy=%d", port)
 	}
 	return nil
 }

@@ -174,7 +174,7 @@ func (ar *accessRules) putBlock(file, begins, lines string, write writeFunc) (ch
 	}
 	first := begins + " (" + ar.opts.Alias + ")" + replaced
 	own := first + lines + blockEnd
-	next := withoutBlock(string(old), begins+replaced) // the block of an earlier release
+	next := withoutBlock(string(old), begins+replaced) // the block in stored data of 0.10
 	if before, _, ok := strings.Cut(next, own); !ok || !hasOnlyOwnBlocks(before) {
 		next = own + withoutBlock(next, first)
 	}

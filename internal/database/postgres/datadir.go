@@ -95,8 +95,8 @@ func (dd *dataDir) accessProblem(path string) problem.Faults {
 	return nil
 }
 
-// predatesCopy reports whether the data are older than the last copy that an earlier release has
-// recorded, because that copy went to another disk.
+// predatesCopy reports whether the data are older than the last copy that stored data of 0.10
+// name, because that copy went to another disk.
 func (dd *dataDir) predatesCopy(st database.Status) bool {
 	var system, offset string
 	var copied database.Position

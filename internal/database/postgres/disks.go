@@ -137,7 +137,7 @@ func (dl *diskLayout) writePlan(d disks) error {
 
 func (dl *diskLayout) readPlan() (d disks, err error) {
 	text, err := datadir.Read(dl.planFile())
-	if errors.Is(err, fs.ErrNotExist) { // earlier releases wrote no plan
+	if errors.Is(err, fs.ErrNotExist) { // stored data of 0.10 may have no plan
 		return disks{}, nil
 	}
 	if err == nil {

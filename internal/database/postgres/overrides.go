@@ -26,7 +26,7 @@ const (
 var overridable = append([]string{standbyDelay, retryDelay, walKeepSize, feedback}, limits...)
 
 // unmarked are values that count as the daemon's without a mark, because each takeover would wait
-// for the mark to be written. Earlier releases wrote 30s.
+// for the mark to be written. Stored data of 0.9 have 30s.
 var unmarked = map[string][]string{standbyDelay: {"0", "30s"}, retryDelay: {"1h", retryEvery}}
 
 // autoSettings are the values in postgresql.auto.conf, by name.
@@ -68,7 +68,7 @@ func (a autoSettings) takeBack(name string) (changes []string) {
 }
 
 // overrides returns the operator's values that are hidden by an override, or by a line that may be
-// an override of an earlier release.
+// an override in stored data of 0.9.
 func (f configFiles) overrides() (all []dbreport.Override) {
 	for _, name := range overridable {
 		_, isOwn := f.auto.own(name)

@@ -75,7 +75,7 @@ func (sg *syncGroupSetter) set(ctx context.Context, timeline uint64, g database.
 	if err := sg.roles.ensure(ctx, c); err != nil {
 		return err
 	}
-	if sg.backup.isRestored(timeline) { // an earlier release has adopted it
+	if sg.backup.isRestored(timeline) { // in stored data of 0.10, an adopted backup has no mark
 		if err := sg.backup.choose(timeline); err != nil {
 			return err
 		}

@@ -12,9 +12,8 @@ import (
 	"murakumo/internal/database/program"
 )
 
-// Command is the name of the program with which earlier releases controlled Redis. Configurations
-// still name it, and their daemons call it until they restart. It is the program murakumo under
-// another name.
+// Command is the name of a program that controls Redis: murakumo under another name. Files of 0.12
+// may name it, also by a link or a copy in another directory, which the daemon then calls.
 const Command = "murakumo-redis"
 
 // defaultConfig is the configuration of a command that names none.

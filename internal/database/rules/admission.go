@@ -13,7 +13,7 @@ import (
 // reconnect for acknowledgements then does so by itself, and is not halted for it.
 
 // keepUpWithin is how soon a replica has to apply a position of the primary to be admitted. It is
-// so short that a replica of an earlier release can halt and follow again within silenceTimeout.
+// so short that a replica can halt and follow again within silenceTimeout.
 const keepUpWithin = 2500 * time.Millisecond
 
 // newcomer is a streaming replica outside the newest sync group.

@@ -62,7 +62,6 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 	}{
 		{with(15, "a:1-10,b:1-5", "b"), with(13, "a:1-13", "c"), "Fetch"},
 		{with(13, "a:1-13", "c"), with(15, "a:1-10,b:1-5", "b"), "WriteTopology"},
-		{with(13, "a:1-13", "c"), database.PositionReport{History: with(11, "a:1-10,b:1", "").History, SystemID: "s"}, "WriteTopology"}, // of an earlier release
 	} {
 		n := newNode(t)
 		n.step(Take{Token: 7, Topology: topologyOf(1, 3, 6, three)})
@@ -72,7 +71,7 @@ func TestOwnTransactionsOrderNothing(t *testing.T) {
 	}
 }
 
-// A host with an earlier release reports a restored backup as complete.
+// A host that has stored no lineage reports a restored backup as complete.
 func TestBackupOfEarlierRelease(t *testing.T) {
 	n, topology := newNode(t), topologyOf(1, 3, 6, three)
 	topology.Lineage = Lineage{}.with(Promotion{Timeline: 3})

@@ -91,7 +91,7 @@ type (
 	// LogEndQueried is the end of QueryLogEnd.
 	LogEndQueried struct {
 		Host netip.Addr
-		// End is nil if the host has no primary, has an earlier release, or has not responded.
+		// End is nil if the host has no primary, or has not responded.
 		End *database.LogEnd
 		// Err reports that the host has not responded.
 		Err  error

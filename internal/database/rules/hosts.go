@@ -21,7 +21,7 @@ func (s *step) otherHosts() []Peer {
 		}
 	}
 	add(s.Lease.Topology.DataHosts)
-	for _, group := range s.Lease.Topology.SyncGroups { // earlier releases store no DataHosts
+	for _, group := range s.Lease.Topology.SyncGroups { // stored data of 0.10 may have no DataHosts
 		add(group.Hosts)
 	}
 	return all

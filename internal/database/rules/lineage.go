@@ -26,7 +26,7 @@ func (p Promotion) compare(q Promotion) int {
 // Lineage lists the promotions that the daemons have made, including failed and abandoned ones.
 type Lineage struct {
 	Promotions []Promotion `json:"promotions,omitempty"` // ascending
-	// Unnamed is the newest timeline of an earlier release, which did not record where it began.
+	// Unnamed is the newest timeline in stored data of 0.9, which do not say where it began.
 	Unnamed uint64 `json:"unnamed,omitempty"`
 	// Forgotten is the newest timeline that may be missing from Promotions.
 	Forgotten uint64 `json:"forgotten,omitempty"`
@@ -34,7 +34,7 @@ type Lineage struct {
 	// an operator gave them up or replication was asynchronous.
 	Loss uint64 `json:"loss,omitempty"`
 	// Replaced is the timeline with which an operator has last replaced the data; 0: nobody has. No
-	// earlier promotion belongs to the database. Earlier releases drop this field.
+	// earlier promotion belongs to the database.
 	Replaced uint64 `json:"replaced,omitempty"`
 	// Resets counts how often the GTIDs have got another meaning, see reused.go.
 	Resets uint64 `json:"resets,omitempty"`

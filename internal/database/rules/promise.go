@@ -56,7 +56,7 @@ type StoredPromise struct {
 	// File is what the file of the primary asks for.
 	File Promise
 	// From is the host whose file has asked for the promise: unspecified if that is no single known host, and
-	// invalid if an earlier release has stored the topology.
+	// invalid in stored data of 0.11.
 	From netip.Addr
 }
 
@@ -82,7 +82,7 @@ func (p *StoredPromise) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// promise returns the promise of a topology. Of an earlier release, the sync groups show a part.
+// promise returns the promise of a topology. In stored data of 0.11, the sync groups show a part.
 func (t Topology) promise() StoredPromise {
 	if t.Promise.From.IsValid() || len(t.SyncGroups) == 0 {
 		return t.Promise

@@ -22,7 +22,7 @@ import (
 
 var errRemote = errors.New("the primary is in another site, which it leaves only by mrkmctl move or mrkmctl promote")
 
-// Home has the site and the shape of the last primary that has confirmed a commit. Earlier releases store none.
+// Home has the site and the shape of the last primary that has confirmed a commit. Stored data of 0.11 have none.
 type Home struct {
 	Site  string        `json:"site,omitempty"`
 	Shape catalog.Shape `json:"shape,omitempty"`

@@ -24,7 +24,7 @@ type receiver struct {
 	host     netip.Addr
 	received uint64    // its latest answer; 0: there is none
 	movedAt  time.Time // when that last changed, or when the stall began
-	isUntold bool      // it answers without that number, as an earlier release does
+	isUntold bool      // it answers without that number
 }
 
 // trackStall follows each status of a primary. groupHasChanged is about the group of the server.

@@ -15,7 +15,7 @@ func TestStalledMemberLeavesTheGroup(t *testing.T) {
 		strict    bool
 		receives  uint64 // host 1 in each second. It is ahead of host 2, which receives nothing
 		confirms  bool
-		isUntold  bool // as by an earlier release
+		isUntold  bool
 		wantHosts int
 	}{
 		"none receives anything":                 {acks: 1, wantHosts: 1},

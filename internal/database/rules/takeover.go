@@ -204,9 +204,6 @@ func (s *step) fetchOrPromote() {
 func (s *step) bestSource(reports []PositionReceived) (best database.Source, found bool) {
 	own := s.Data.HaltedAt
 	for _, r := range reports {
-		if !r.KnowsLineage && r.Position.Compare(own.Position) <= 0 {
-			continue // an earlier release does not report which transactions were written on the replica
-		}
 		hasMore := r.Timeline >= own.Timeline && !own.Contains(r.History) // rule 13, timeline before offset
 		if hasMore && r.Position.Compare(best.Position) > 0 {
 			best = database.Source{Host: r.Host, PositionReport: r.PositionReport}

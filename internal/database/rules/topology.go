@@ -19,16 +19,16 @@ type Topology struct {
 	// Token identifies the lease under which the primary got or kept the database. A lease with a
 	// higher token belongs to a host that is still taking over.
 	Token uint64 `json:"token,omitempty"`
-	// DataHosts are the hosts with the database, ascending. Earlier releases store none.
+	// DataHosts are the hosts with the database, ascending. Stored data of 0.10 may have none.
 	DataHosts []netip.Addr `json:"data,omitempty"`
 	// SyncGroups has the newest group last. There is only one, except while it is being changed.
 	// With none, commits wait for no replica.
 	SyncGroups []database.SyncGroup `json:"groups,omitempty"`
-	// Lineage has the latest promotions. Earlier releases store none.
+	// Lineage has the latest promotions. Stored data of 0.9 have none.
 	Lineage Lineage `json:"lineage,omitzero"`
-	// Floor is how far commits were confirmed a few seconds ago. Earlier releases store none.
+	// Floor is how far commits were confirmed a few seconds ago. Stored data of 0.10 have none.
 	Floor Floor `json:"floor,omitzero"`
-	// Promise is what commits have to wait for. Earlier releases store none.
+	// Promise is what commits have to wait for. Stored data of 0.11 have none.
 	Promise StoredPromise `json:"promise,omitzero"`
 }
 
@@ -94,7 +94,7 @@ func (t Topology) listed() (hosts int) {
 	return hosts
 }
 
-// lineage returns the promotions of the topology. If an earlier release has stored it, any promotion
+// lineage returns the promotions of the topology. In stored data of 0.9, any promotion
 // up to its timeline may have happened, also one that lost transactions.
 func (t Topology) lineage() Lineage {
 	if t.Lineage.isZero() {

@@ -64,7 +64,7 @@ func (s *step) logEndQueried(ev LogEndQueried) {
 	case !isOfSource:
 	case ev.Err != nil && slices.Contains(s.env.Hosts, Peer{Host: ev.Host, Alive: true}):
 		t.hasGap = true // the link may be too slow for any response
-	case ev.End == nil: // its daemon does not run, has an earlier release, or has no primary
+	case ev.End == nil: // its daemon does not run, or has no primary
 		t.currentAt = time.Time{}
 		t.transit = 0
 	case ev.End.Timeline == s.Server.SourceTimeline:

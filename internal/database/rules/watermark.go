@@ -151,7 +151,7 @@ func (s *step) advanceWatermark() {
 	case s.assess().Grade != Intact:
 		s.markIntactIfCaughtUp()
 	case server.Volatile && w.RunID != server.RunID:
-		s.markIntact() // an earlier release stored no watermark, or replication is asynchronous
+		s.markIntact() // stored data of 0.10 may have no watermark, or replication is asynchronous
 	case s.cfg.Synchronous > 0 && s.hasProgressToSend():
 		s.emit(SendProgress{Host: server.Source, History: server.CrashSafe()})
 	}

@@ -59,7 +59,7 @@ func generate(t *testing.T, fstab string) string {
 	_, err := g.store("/usr/bin/murakumo", []Entry{{Unit: "srv.mount"}})
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(g.Root, "etc/fstab"), []byte(fstab), 0o644))
-	must(t, g.Generate(folder, "/usr/bin/murakumo"))
+	must(t, g.Generate(folder))
 	return folder
 }
 

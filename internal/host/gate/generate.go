@@ -6,19 +6,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"murakumo/internal/host/systemd"
-	"murakumo/internal/lib/shell"
 )
 
 // This file is the generator: it writes the drop-ins, and keeps a closed gate from failing the boot.
 
 const header = "# See murakumo gate.\n"
 
-// Generate writes all that systemd needs for the gates into a folder of units. program is this one.
-func (g Gates) Generate(folder, program string) error {
+// Generate writes all that systemd needs for the gates into a folder of units.
+func (g Gates) Generate(folder string) error {
 	entries, err := g.List()
 	mounts, unread := readFstab(filepath.Join(g.Root, "/etc/fstab"))
 	out := output{folder: folder}
@@ -29,7 +27,6 @@ func (g Gates) Generate(folder, program string) error {
 		}
 		gated[e.Unit] = e.Gate()
 		out.demand(e.Unit, e.Gate(), e.Skip)
-		out.removeAtDowngrade(e.Daemon, program)
 		for _, target := range systemd.BootTargets {
 			// systemctl takes a mask for a link that enables the unit, so only one that exists gets it.
 			link := filepath.Join(target+".requires", e.Unit)
@@ -100,19 +97,4 @@ func (o *output) optionalAtBoot(m mount) {
 	if name := m.unitAtBoot(); name != "" {
 		o.link(filepath.Join("local-fs.target.wants", name), "../"+name)
 	}
-}
-
-// plainPath matches a path that needs no quotes in a unit file or a shell.
-var plainPath = regexp.MustCompile(`^/[\w./+-]+$`)
-
-// removeAtDowngrade removes the gates when the daemon's unit starts a program that would never open them.
-// A package does that by itself, but a program can be replaced without a reload of systemd.
-func (o *output) removeAtDowngrade(daemon, program string) {
-	if !isUnit(daemon) || !plainPath.MatchString(program) {
-		return
-	}
-	const unknownCommand = 2 // the exit status
-	o.write(filepath.Join(daemon+".d", "murakumo-gate.conf"), fmt.Sprintf(
-		"[Service]\nExecStartPre=-/bin/sh -c '%s gate >/dev/null 2>&1; test $$? != %d || { rm -f %s; systemctl daemon-reload; }'\n",
-		shell.Word(program), unknownCommand, shell.Word(Generator)))
 }

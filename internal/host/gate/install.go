@@ -48,7 +48,7 @@ func (g OfDaemon) Install(ctx context.Context, wanted []Entry, reload bool) erro
 		return e.Owner == g.owner || slices.ContainsFunc(wanted, func(w Entry) bool { return w.Unit == e.Unit })
 	})
 	for _, e := range wanted {
-		e.Owner, e.Daemon = g.owner, systemd.OwnUnit()
+		e.Owner = g.owner
 		all = append(all, e)
 	}
 	isChanged, err := g.store(g.program, all)

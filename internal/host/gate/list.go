@@ -31,8 +31,6 @@ type Entry struct {
 	Skip bool `json:"skip,omitempty"`
 	// Owner is the folder with the state of the daemon. A second daemon, as that of `murakumo dev`, leaves the entry alone.
 	Owner string `json:"owner"`
-	// Daemon is the unit of that daemon, if it has one.
-	Daemon string `json:"daemon,omitempty"`
 }
 
 // Gate returns the unit whose gate lets this one start.

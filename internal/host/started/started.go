@@ -23,7 +23,7 @@ type Units struct {
 	Names []string `json:"units"`
 	// Fenced reports that the watchdog may be armed for them.
 	Fenced bool `json:"fenced,omitempty"`
-	// Feeding is a recent one of that watchdog. Earlier releases wrote none.
+	// Feeding is a recent one of that watchdog. Stored data of 0.11 have none.
 	Feeding Feeding `json:"feeding,omitzero"`
 	// Passed identifies the check that has passed, and the run of the units that it has tested.
 	Passed string `json:"passed,omitempty"`

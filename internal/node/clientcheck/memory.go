@@ -16,7 +16,7 @@ type memory struct {
 	verdict verdict
 }
 
-// downByActive is the word for such a verdict in the file. To earlier releases, it is no verdict.
+// downByActive is the word for such a verdict in the file.
 const downByActive = "down-by-listener"
 
 // recall returns the memory of a check. One that has never succeeded has no verdict.

@@ -320,7 +320,7 @@ func (d *Duties) Examine(ctx context.Context) (all dbreport.Examinations) {
 	}
 	examining.Wait()
 	for _, db := range d.databases() {
-		// Of a server without any finding, hosts with an earlier release would say that it is not durable.
+		// An examination without any finding would look like that of a server that is not durable.
 		if x := db.examiner.known(); !reflect.DeepEqual(x, dbreport.Examination{Alias: db.name}) {
 			all = append(all, x)
 		}

@@ -10,8 +10,8 @@ import (
 // watermarkStore keeps the watermark of a database in the state file.
 type watermarkStore struct{ *dbBase }
 
-// load returns the watermark of the last run. An earlier release stored none, and counted the data
-// that it found.
+// load returns the watermark of the last run. Stored data of 0.10 may have none: then the data
+// count that were found.
 func (s watermarkStore) load() (systemID string, w rules.Watermark) {
 	systemID, stored := s.State.Database(s.name)
 	if stored == nil {

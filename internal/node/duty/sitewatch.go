@@ -177,10 +177,7 @@ func (d *Duties) askSites(ctx context.Context, hosts []netip.Addr) map[netip.Add
 	defer cancel()
 	reports := map[netip.Addr]disaster.Report{}
 	for host, r := range siteRequest.AskAll(ctx, d.Peers, hosts, call.Nothing{}) {
-		switch {
-		case r == nil:
-			reports[host] = disaster.Report{IsEarlier: true}
-		case !r.Starts:
+		if r != nil && !r.Starts {
 			d.Leases.Arbiter.Learn(r.Seating)
 			d.learnRecoveryHosts(r.Hosts)
 			reports[host] = r.Report
@@ -228,7 +225,7 @@ func (d *Duties) hostsToHear(layout disaster.Layout) []netip.Addr {
 	return slices.Compact(hosts)
 }
 
-// handleSite returns the report of this host. Nil would stand for an earlier release.
+// handleSite returns the report of this host.
 func (d *Duties) handleSite(context.Context, netip.Addr, call.Nothing) *siteReport {
 	if d.Leases.Arbiter == nil {
 		return &siteReport{Starts: true}

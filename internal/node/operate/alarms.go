@@ -38,7 +38,7 @@ const (
 	pastBefore = 24 * time.Hour
 )
 
-// alarmsRequest returns the board of a host. A host of 0.11 replies nil.
+// alarmsRequest returns the board of a host.
 var alarmsRequest = call.Declare[alarmsArgs, *alarmsReply]("alarms", call.Relayable)
 
 type alarmsArgs struct {
@@ -89,8 +89,8 @@ func NewAlarms(c *Commands, notices *notify.Notifier) *Alarms {
 	return x
 }
 
-// Prompt makes this host look for outages, if it has a destination: another host has changed.
-func (x *Alarms) Prompt() {
+// prompt makes this host look for outages, if it has a destination: another host has changed.
+func (x *Alarms) prompt() {
 	if x.hasDestination() {
 		x.note(&x.prompted)
 	}
@@ -117,7 +117,7 @@ func (x *Alarms) handle(_ context.Context, _ netip.Addr, args alarmsArgs) *alarm
 		x.note(&x.alerted)
 	}
 	if args.HasNews {
-		x.Prompt()
+		x.prompt()
 	}
 	reply := &alarmsReply{Now: time.Now(), IsVoice: x.isVoice(), Destinations: x.notices.Destinations()}
 	x.mu.Lock()

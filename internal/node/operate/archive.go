@@ -25,8 +25,6 @@ const (
 	announceAfter = sighting.Settling + time.Second/2
 	// keeperRest is the least time between two rounds of a keeper.
 	keeperRest = 5 * time.Second
-	// upgradeRest is that time while hosts of 0.11 answer: each sends its whole journal, the same way as heartbeats.
-	upgradeRest = 10 * time.Minute
 	// maxCopies bounds the replies that one host's outages take.
 	maxCopies = 64
 )
@@ -98,14 +96,9 @@ func (c *Commands) KeepOutages(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		c.metEarlier.Store(false)
 		c.recall(ctx, c.nodes(roster.Service{}), "", time.Now())
-		rest := keeperRest
-		if c.metEarlier.Load() {
-			rest = upgradeRest
-		}
 		select {
-		case <-time.After(rest):
+		case <-time.After(keeperRest):
 		case <-ctx.Done():
 			return nil
 		}
@@ -152,22 +145,15 @@ func (c *Commands) recall(ctx context.Context, nodes []why.Node, alias string, s
 	return past
 }
 
-// askLog returns the log of a node, with the times of our clock. A host of 0.11 sends its journal instead.
+// askLog returns the log of a node, with the times of our clock.
 func (c *Commands) askLog(ctx context.Context, n *why.Node, x sighting.Extract) sighting.Log {
 	begin := time.Now()
 	reply, _, err := sightingsRequest.Reach(ctx, c.Peers, n.Address, sightingsArgs{begin, x})
-	if err != nil {
+	if err != nil || reply == nil {
 		c.noteNoResponse(n, begin)
 		return sighting.Log{}
 	}
-	if reply != nil {
-		return reply.Log.Checked(n.Address, ahead(reply.Now, begin))
-	}
-	c.metEarlier.Store(true)
-	earlier := why.Node{Address: n.Address}
-	c.ask(ctx, &earlier, pastRequest, "")
-	n.Missing = earlier.Missing
-	return journal.Sightings(n.Address, earlier.Journal, time.Now()).Checked(n.Address, 0)
+	return reply.Log.Checked(n.Address, ahead(reply.Now, begin))
 }
 
 // adoptOutages takes what this host lacks from two keepers, and from the last host: all keepers can be new.

@@ -85,7 +85,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	cfg := c.Config()
 	c.retestVoters()
 	own := c.ownProblems()
-	r.Problems = append([]problem.Problem{}, told(own)...) // never nil: 0.11 would look for them in other fields
+	r.Problems = told(own)
 	r.Version, r.Foreign, r.Shared = c.Version(), c.Gossip.Foreign(), c.Gossip.Shared()
 	c.Duties.Know(&r.Facts)
 	statics := c.checkedStatics()

@@ -79,14 +79,12 @@ type Commands struct {
 	// Alarms is set before the node runs.
 	Alarms *Alarms
 
-	nonces    nonces
-	others    factsCache
-	late      lateFacts
-	journals  journals
-	sightings journal.Follower
-	noted     noted
-	// metEarlier reports that a host of 0.11 has sent its journal for a log.
-	metEarlier atomic.Bool
+	nonces     nonces
+	others     factsCache
+	late       lateFacts
+	journals   journals
+	sightings  journal.Follower
+	noted      noted
 	writes     machine.Writes
 	names      namesakes
 	detached   detachedOrders

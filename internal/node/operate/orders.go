@@ -30,7 +30,7 @@ const idleTime = 4 * time.Second
 // moveTime bounds a planned move, apart from the time of its units. Afterwards every node may take over again.
 const moveTime = 30 * time.Second
 
-// How long an order waits for the disk. A request has to fail before its sender, also one of 0.11, gives up.
+// How long an order waits for the disk. A request has to fail before its sender gives up.
 const (
 	drainPatience   = 5 * time.Second
 	requestPatience = callTimeout * 3 / 4

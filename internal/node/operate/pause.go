@@ -32,7 +32,7 @@ const longTakeover = "a takeover"
 // work is what a host does to the server of a database, or to its units.
 type work struct {
 	Database bool `json:"database"` // it has one
-	// Units reports that it has units. A release before 0.12 cannot pause them, and lacks this field.
+	// Units reports that it has units.
 	Units bool `json:"units,omitempty"`
 	// Long is what a pause must not cut in two, such as "a copy". Busy reports that any call may run.
 	Long string `json:"long,omitempty"`
@@ -90,7 +90,7 @@ func refusePause(alias string, nodes []roster.Candidate, works map[netip.Addr]*w
 	const away = "%s does not answer, and would start or change its server when it returns. Start its daemon, or if it is lost for good, remove it: mrkmctl delete-node %s. If it stays off during the pause, add --force"
 	for _, n := range nodes {
 		if w := works[n.Address]; w != nil && !w.Database && !w.Units {
-			return fmt.Errorf("it has no database on %s, and no units that the daemon there can pause, which needs release 0.12. To keep the service where it is: mrkmctl freeze %s", n.Label(), alias)
+			return fmt.Errorf("it has no database on %s, and no units that the daemon there can pause. To keep the service where it is: mrkmctl freeze %s", n.Label(), alias)
 		}
 	}
 	for _, n := range nodes {

@@ -18,8 +18,8 @@ func isBefore(version, release string) bool {
 	return slices.Compare(releaseOf(version), releaseOf(release)) < 0
 }
 
-// releaseOf returns the major and the minor number of a version, such as v1.2.3 or 0.13-rc1. It
-// returns nil for a version without them, which sorts first: numbers began with 0.12.
+// releaseOf returns the major and the minor number of a version, such as v1.2.3 or 1.2-rc1. It
+// returns nil for a version without them, such as a commit, which sorts first.
 func releaseOf(version string) []int {
 	var major, minor int
 	for _, form := range []string{"%d.%d", "v%d.%d"} {

@@ -77,7 +77,6 @@ func (c *Commands) HandleRequests() {
 	outagesRequest.Handle(c.Peers, c.handleOutages)
 	changedRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) call.Nothing {
 		c.Announced.Set()
-		c.Alarms.Prompt() // hosts of 0.11 send no other sign
 		return call.Nothing{}
 	})
 

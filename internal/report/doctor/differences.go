@@ -22,7 +22,7 @@ type defined struct {
 	definition.Definition
 }
 
-// differences adds the settings that differ. A host of an earlier release tells no definitions, and is left out.
+// differences adds the settings that differ. A host that tells no definitions is left out.
 func (x *search) differences() {
 	var cluster []defined
 	versions := map[string][]string{}

@@ -45,8 +45,6 @@ type Backend struct {
 	PassedAgo  float64 `json:"passed_ago,omitempty"`
 	FailingFor float64 `json:"failing_for,omitempty"`
 
-	// Earlier releases send none of the remaining fields.
-
 	Weightless bool `json:"weightless,omitempty"`
 	// AwaitsCheck reports that the check of the present configuration has no result yet.
 	AwaitsCheck bool `json:"awaits_check,omitempty"`

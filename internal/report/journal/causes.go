@@ -274,7 +274,7 @@ func (c *causes) readProblem(e Entry) {
 	case Tried, Tested:
 		what.Code, what.Problem = harms[e.Status], string(problem.Unreached.Code)
 		what.Host, what.Other, what.Detail = e.Peer, c.host, e.Error
-		for _, name := range append(slices.Clip(e.Names), e.Alias) { // 0.11 has an entry for each alias
+		for _, name := range append(slices.Clip(e.Names), e.Alias) { // stored data of 0.11 have an entry for each alias
 			if what.Subject = availability.OfService(name); name != "" {
 				c.set(slot{name: ofTest, subject: what.Subject}, what, e.Time.Add(-duration(e.Unnoticed)))
 			}

@@ -15,7 +15,7 @@ const (
 	bootDigits = 8
 )
 
-// Stamp is a time by the clock of a boot. Earlier releases wrote none.
+// Stamp is a time by the clock of a boot. Stored data of 0.11 have none.
 type Stamp struct {
 	Boot   string  `json:"boot,omitempty"`   // differs after each boot of the machine
 	Uptime float64 `json:"uptime,omitempty"` // in seconds

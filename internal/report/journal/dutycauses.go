@@ -124,7 +124,7 @@ func (c *causes) readAttention(e Entry) {
 func (c *causes) readRelease(e Entry) {
 	what := c.of(e, releases[e.Cause.Code], "")
 	kind := e.Order
-	if kind == "" && e.Cause.Is(cause.Drained) { // releases before 0.10 did not record it
+	if kind == "" && e.Cause.Is(cause.Drained) { // stored data of 0.9 lack it
 		kind = cause.DrainOrder
 		if c.order(e, cause.MoveOrder).Time.After(c.order(e, kind).Time) {
 			kind = cause.MoveOrder

@@ -6,7 +6,7 @@ import (
 	"murakumo/internal/core/cause"
 )
 
-// Releases before 0.10 recorded parts of a command only in words. Their sentences cannot change
+// Stored data of 0.9 have parts of a command only in words. Their sentences cannot change
 // any more, so this file may read them.
 
 const (

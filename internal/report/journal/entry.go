@@ -90,7 +90,7 @@ const (
 	// Status on this node: up, down with Error, or unknown because it no longer tests. The result before was last seen Seconds ago.
 	Tried Event = "tried"
 
-	// 0.11 has recorded these in its place, each for one Alias. Tested has the verdict of Peer, and no Status at its end.
+	// Stored data of 0.11 have these in its place, each for one Alias. Tested has the verdict of Peer, and no Status at its end.
 	Tested       Event = "tested"
 	TestedSilent Event = "tested-silent"
 
@@ -109,7 +109,7 @@ const (
 	// Unchecked is the reason of Healthy if the failing check was removed. Error is its last one.
 	Unchecked = "unchecked"
 
-	// WallClock was the reason of Unseen in earlier releases, if the machine was suspended or its clock was set.
+	// WallClock is the reason of Unseen in stored data of 0.11, if the machine was suspended or its clock was set.
 	WallClock = "wall-clock"
 
 	// What is wrong with the node or with an alias there for a while. The code of Cause is a row of package problem; see [Entry.Problem].
@@ -167,7 +167,7 @@ type Entry struct {
 	// Dropped has by alias the virtual IPs that a reload took from it.
 	Dropped map[string][]netip.Addr `json:"dropped,omitempty"`
 	// Resumed are the aliases for which a daemon that starts is still active. Records reports that it
-	// would list them: earlier releases did not.
+	// would list them: stored data of 0.9 do not.
 	Records bool     `json:"records,omitempty"`
 	Resumed []string `json:"resumed,omitempty"`
 	// Self is the address of a daemon that starts. The stored outages name its host so.
@@ -196,17 +196,10 @@ type Entry struct {
 	// Cut reports that there were earlier entries about the same alias or about nodes, for which there was no room.
 	Cut bool `json:"cut,omitempty"`
 	// Gap reports, of a State, that there were earlier ones for which there was no room. The state of each subject is
-	// then known only from its first entry on. Earlier releases would take Cut for a gap in the story of each alias.
+	// then known only from its first entry on. Cut would stand for a gap in the story of each alias.
 	Gap bool `json:"gap,omitempty"`
 	// Signs reports, of a start, that the time of the file shows until when this daemon was alive.
 	Signs bool `json:"signs,omitempty"`
-
-	// Only 0.11 writes and reads these, of a State. They pass through the reports of this release unchanged.
-	Idle       []netip.Addr `json:"idle,omitempty"`
-	ByResolver bool         `json:"by_resolver,omitempty"`
-	TestedBy   []string     `json:"tested_by,omitempty"`
-	Late       bool         `json:"late,omitempty"`
-	Early      bool         `json:"early,omitempty"`
 }
 
 // GivenOn returns the entry of a command that a request from a host has brought to the host self.
@@ -218,7 +211,7 @@ func (e Entry) GivenOn(host, self netip.Addr) Entry {
 }
 
 // format is the format of a line in the file. A line without a format has format 1. New fields and events need no new
-// format. Raise it if a field gets another meaning: earlier releases then keep the line in the file, but do not show it.
+// format. Raise it if a field gets another meaning: a release that lacks the format keeps the line, but does not show it.
 const format = 1
 
 // stored is a line of the file.

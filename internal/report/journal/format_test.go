@@ -34,7 +34,10 @@ func testReleasedJournal(t *testing.T, r compat.Release) {
 		}
 		now, _ := json.Marshal(entries[0])
 		err := errors.Join(json.Unmarshal(line, &want), json.Unmarshal(now, &got))
-		if delete(want, "format"); err != nil || !reflect.DeepEqual(got, want) {
+		for _, unread := range []string{"format", "late", "early"} { // only 0.11 reads the last two
+			delete(want, unread)
+		}
+		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %s, want %s", now, line)
 		}
 		entries = entries[1:]

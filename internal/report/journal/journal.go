@@ -342,7 +342,7 @@ func (j *Journal) load() {
 			}
 		}
 	}
-	// An earlier release only changed the file with an entry.
+	// In stored data of 0.8, the file has changed only with an entry.
 	if e := (Entry{Time: seen.UTC().Truncate(time.Millisecond), Event: Alive}); last.Event != "" && last.Event != Stopped && (signs || seen.Sub(last.Time) > AliveEvery/2) {
 		if last.Boot != "" {
 			e.Stamp = Stamp{Boot: last.Boot, Uptime: (last.uptime() + e.Time.Sub(last.Time)).Seconds()}

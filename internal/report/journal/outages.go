@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// outagesName is the file beside the journal. Releases before 0.12 ignore it.
+	// outagesName is the file beside the journal.
 	outagesName = "outages.jsonl"
 	// outagesFormat is that of its lines. Raise it if a field gets another meaning.
 	outagesFormat = 1

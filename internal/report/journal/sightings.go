@@ -12,7 +12,6 @@ import (
 )
 
 // Sightings returns what a host has seen until now, by the entries of its journal, the oldest first.
-// They can be those of an earlier release.
 func Sightings(host netip.Addr, entries []Entry, now time.Time) sighting.Log {
 	r := newReader(host)
 	r.read(entries)

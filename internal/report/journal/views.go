@@ -27,7 +27,7 @@ type views struct {
 	lastGood          map[string]time.Time  // of each check that has failed
 	lastEvent         map[string]time.Time  // of each alias
 	holders           map[string]netip.Addr // the other host that is active for an alias
-	hasStates         bool                  // releases before 0.11 have recorded none
+	hasStates         bool                  // stored data of 0.10 have none
 }
 
 // read takes the next entry.
@@ -203,7 +203,7 @@ func (v *views) readSilence(e Entry) {
 	}
 }
 
-// readTests takes a result of client checks. 0.11 has an entry for each alias.
+// readTests takes a result of client checks. Stored data of 0.11 have an entry for each alias.
 func (v *views) readTests(e Entry) {
 	names := e.Names
 	if e.Alias != "" {

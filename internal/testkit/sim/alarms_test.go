@@ -215,13 +215,12 @@ func TestSpeakerCannotDeliver(t *testing.T) {
 	})
 }
 
-// Only a host without the service has the webhook. The first one answers as 0.11 does.
+// Only a host without the service has the webhook.
 func TestBystanderSpeaks(t *testing.T) {
 	onlyLast := func(c *sim.Cluster) {
 		for _, h := range c.Hosts[:5] {
 			h.Edit(withoutPager)
 		}
-		c.Hosts[0].Lacks = []string{"alarms"}
 	}
 	withPager(t, 6, onlyLast, func(t *testing.T, c *sim.Cluster, p *pager) {
 		onAll(c, (*sim.Host).Break)

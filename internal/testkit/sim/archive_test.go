@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -274,31 +273,6 @@ func TestKeepersRestWhileAllIsWell(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		if got := judged(); before.IsZero() || !got.Equal(before) {
 			d.t.Errorf("judged until %v, and later until %v", before, got)
-		}
-	})
-}
-
-// A host of 0.11 sends its whole journal for a log. The keepers seldom ask for that, and a person gets it at once.
-func TestKeepersSpareAnEarlierRelease(t *testing.T) {
-	withDiary(t, 3, nil, func(d diary) {
-		synctest.Wait()
-		old := d.Hosts[0]
-		for _, request := range []string{"sightings", "outages", "changed"} {
-			old.Core().Peers.Forget(request)
-		}
-		for range 1000 {
-			old.Core().Journal().Add(journal.Entry{Event: journal.Commanded, Alias: "other", Note: rand.Text()})
-		}
-		sentInAnOutage := func() int {
-			before := d.Net.Sent(old.Addr).PacketBytes
-			d.fail(8 * time.Second)
-			return int(d.Net.Sent(old.Addr).PacketBytes - before)
-		}
-		if first, second := sentInAnOutage(), sentInAnOutage(); second > first/2 {
-			d.t.Errorf("it has sent %d bytes, and then %d", first, second)
-		}
-		if got := d.until(d.Hosts[2], time.Now()); len(got) != 2 {
-			d.t.Errorf("the outages are %q", got)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"murakumo/test/e2e/container"
 )
 
-// TestGateOfPackage: an upgrade brings the gate of a unit without touching that. The last release and a removal take it away.
+// TestGateOfPackage: an upgrade and the way back keep the gate of a unit, and do not touch the unit. A removal takes the gate away.
 func TestGateOfPackage(t *testing.T) {
 	needs.OnlySoak(t)
 	h := container.Start(t, "server-01")
@@ -23,9 +23,8 @@ func TestGateOfPackage(t *testing.T) {
 	const run, hasGate = "systemctl show -P InvocationID app", "systemctl cat app | grep -q murakumo-gate"
 	const startsWithoutDaemon = "systemctl start app && systemctl stop app && ! test -e " + gate.Generator
 
-	before := s.sh(h, run)
-	s.sh(h, "dpkg -i /root/present.deb")
 	s.wait(h, "the unit has a gate", hasGate)
+	before := s.sh(h, run)
 	s.sh(h, "dpkg -i /root/present.deb && "+hasGate)
 	if s.sh(h, run) != before {
 		t.Error("an upgrade has restarted the unit")
@@ -36,10 +35,8 @@ func TestGateOfPackage(t *testing.T) {
 	if s.sh(h, run) != before {
 		t.Error("the way back has restarted the unit")
 	}
-	s.sh(h, "systemctl stop murakumo && "+startsWithoutDaemon)
-
-	s.sh(h, "dpkg -i /root/present.deb && systemctl start murakumo")
-	s.wait(h, "the unit has a gate again", hasGate)
 	s.sh(h, "systemctl stop murakumo && ! systemctl start app")
+
+	s.sh(h, "dpkg -i /root/present.deb && "+hasGate)
 	s.sh(h, "dpkg -r murakumo && "+startsWithoutDaemon)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // The encrypted packets and streams between nodes. The format is that of
-// memberlist's own encryption, so that older versions of murakumo understand it:
+// memberlist's own encryption, which hosts of 0.12 expect:
 //
 //	packet: LabelHeader sealed
 //	stream: LabelHeader (only from the node that dials), then one frame in each direction

@@ -55,8 +55,8 @@ func NewKeyring(texts []string) (Keyring, error) {
 }
 
 // otherForms returns each text with a byte order mark if it has none, and without if it has one. An editor may have saved
-// the key file of one host with a mark. Its own packets must not change, because hosts with the same file and an earlier
-// version need them as they are. So every host also decrypts with the other form.
+// the key file of one host with a mark. Its own packets must not change, because hosts with the same file
+// expect them as they are. So every host also decrypts with the other form.
 func otherForms(texts []string) (forms []string) {
 	for _, text := range texts {
 		if plain, marked := strings.CutPrefix(text, byteOrderMark); !marked {

@@ -108,7 +108,7 @@ func validPart(b []byte, incarnation uint32) bool {
 
 // validStream reports whether memberlist can handle the message of a stream. It
 // lowers incarnations above the limit instead of refusing the message, because
-// older versions hold such numbers and pass them on.
+// a peer may hold such numbers and pass them on.
 func validStream(b []byte, incarnation uint32) bool {
 	if len(b) == 0 {
 		return false

@@ -39,7 +39,7 @@ func routerOf(text catalog.Text) string {
 	if !found {
 		return ""
 	}
-	router, _, _ := strings.Cut(rest, " ") // earlier releases wrote more
+	router, _, _ := strings.Cut(rest, " ") // files of 0.10 have more
 	return router
 }
 

@@ -36,17 +36,6 @@
   register: murakumo_install
   when: murakumo_package is not search('/.*deb$')
 
-- name: Note the lacks of a host whose earlier release could not name them
-  ansible.builtin.command: mrkmctl ready --timeout 0 --json
-  register: murakumo_later_lacks
-  changed_when: false
-  failed_when: false
-  when: murakumo_lacks.stdout | default('') == ''
-
-- name: Keep the lacks
-  ansible.builtin.set_fact:
-    murakumo_before: "{{ murakumo_lacks if murakumo_later_lacks is skipped else murakumo_later_lacks }}"
-
 - name: Look for earlier settings
   ansible.builtin.stat:
     path: /etc/murakumo.d/cluster.yml
@@ -89,12 +78,12 @@
       failed_when: murakumo_after.stdout == '' or (murakumo_awaited | bool and murakumo_new_lacks | bool)
       vars:
         murakumo_awaited: >-
-          {{ murakumo_before.stdout != '' and (murakumo_deb is changed or murakumo_install is changed or
+          {{ murakumo_lacks.stdout != '' and (murakumo_deb is changed or murakumo_install is changed or
              murakumo_settings is changed or murakumo_key_file is changed or murakumo_restart is changed) }}
         # By service, because the text of a lack can change.
         murakumo_new_lacks: >-
           {{ (murakumo_after.stdout or '[]') | from_json | selectattr('failed', 'defined') | map(attribute='alias') |
-             difference((murakumo_before.stdout or '[]') | from_json | selectattr('failed', 'defined') | map(attribute='alias')) | length > 0 }}
+             difference((murakumo_lacks.stdout or '[]') | from_json | selectattr('failed', 'defined') | map(attribute='alias')) | length > 0 }}
   rescue:
     - name: Note the failure
       ansible.builtin.set_fact:
@@ -103,7 +92,7 @@
     - name: Go back to the earlier settings
       when: murakumo_settings.backup_file is defined or murakumo_key_file.backup_file is defined or murakumo_is_added | bool
       vars:
-        murakumo_is_added: "{{ murakumo_before.stdout != '' and not murakumo_earlier.stat.exists }}"
+        murakumo_is_added: "{{ murakumo_lacks.stdout != '' and not murakumo_earlier.stat.exists }}"
       block:
         - name: Put the earlier key back
           ansible.builtin.command: mv {{ murakumo_key_file.backup_file }} /etc/murakumo.key
