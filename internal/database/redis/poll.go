@@ -138,8 +138,17 @@ func parsePoll(replies []reply) (serverState, error) {
 	}
 	state.parseKeys(replies)
 	state.Offset = cmp.Or(offset, state.storedOffset)
+	if state.persistence.appendOnly && !hasReplicated(replies[replyReplication].text) {
+		// Redis 8 estimates its offset from the size of the append-only file. That file lacks a part
+		// of the stream, on each host another one, so older data can get the higher offset.
+		state.Offset = state.storedOffset
+	}
 	return state, nil
 }
+
+// hasReplicated reports whether the server has had a primary or a replica since its start, given the
+// response to INFO replication.
+func hasReplicated(info string) bool { return lastField(info, "repl_backlog_active") == "1" }
 
 // firstForbidden returns the first refusal of a command that is disabled or not permitted, or nil.
 func firstForbidden(replies []reply) error {

@@ -20,7 +20,7 @@ import (
 // The daemon's keys in database 0. Hosts with other releases use the same names.
 const (
 	timelineKey = "murakumo:timeline"
-	offsetKey   = "murakumo:place" // Redis does not restore its offset from an append-only file
+	offsetKey   = "murakumo:place" // an append-only file does not have the offset
 	timeKey     = "murakumo:time"
 )
 
