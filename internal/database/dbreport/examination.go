@@ -15,6 +15,8 @@ import (
 type Examination struct {
 	Alias   string `json:"alias"`
 	Version string `json:"version"` // "": the server was not examined, or reports none
+	// Server is the name of the server's software, such as [MariaDB]; "": unknown.
+	Server string `json:"server,omitempty"`
 	// Error is why the server could not be examined.
 	Error   string `json:"error,omitempty"`
 	Primary bool   `json:"primary"`

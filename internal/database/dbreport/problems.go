@@ -498,7 +498,7 @@ func (h Host) examinationProblems(alias string) (all List) {
 	all.Add(x.FailsClients != "", failsClients.With(detail(x.FailsClients)))
 	all.Add(x.Free < database.LittleSpace(x.Size), x.space(alias))
 	all.Add(x.NoRoom != "", x.room(alias))
-	return all
+	return append(all, x.untestedVersion(alias)...)
 }
 
 // IsUnready reports whether a replica has a fault that keeps it from taking over. Its examination

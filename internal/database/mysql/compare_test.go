@@ -23,6 +23,9 @@ func TestComparedSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if want := choose(isMariaDB(*program), "MariaDB", "MySQL"); x.Server != want {
+		t.Errorf("the server is %q, want %s", x.Server, want)
+	}
 	got := x.Settings.Values
 	if got["max_allowed_packet"] != "33554432" || got["skip_name_resolve"] != "ON" || !strings.HasPrefix(got["init_connect"], "hash:") {
 		t.Errorf("settings are missing, or a text leaves the host: %v", got)

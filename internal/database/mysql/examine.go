@@ -123,6 +123,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	}
 	version, _, _ := strings.Cut(row[0], "-")
 	x = dbreport.Examination{
+		Server:       choose(c.maria, dbreport.MariaDB, dbreport.MySQL),
 		Version:      version,
 		Primary:      writable,
 		Repairable:   true,

@@ -51,6 +51,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return x, err
 	}
 	x = dbreport.Examination{
+		Server:     dbreport.PostgreSQL,
 		Version:    row[0],
 		Primary:    row[1] != "true",
 		Repairable: row[2] == "true",

@@ -182,7 +182,7 @@ func examine(t *testing.T, c *servertest.Cluster) {
 	for i, h := range c.Hosts[:2] {
 		h.Must("SELECT pg_create_physical_replication_slot('left', true)")
 		x, err := h.Server.(testServer).Examine(t.Context())
-		if err != nil || x.Primary != (i == 0) || x.Durable || !x.Repairable || x.Limits["max_connections"] != 100 || x.Delay != 0 || x.Archive != "" || len(x.Unsafe) > 0 || x.Free == 0 || x.Version == "" {
+		if err != nil || x.Primary != (i == 0) || x.Durable || !x.Repairable || x.Limits["max_connections"] != 100 || x.Delay != 0 || x.Archive != "" || len(x.Unsafe) > 0 || x.Free == 0 || x.Version == "" || x.Server != "PostgreSQL" {
 			t.Errorf("host %d: %+v, %v", i, x, err)
 		}
 		if i == 0 {

@@ -34,6 +34,8 @@ type Answer struct {
 	Errors     database.ErrorCount
 	// Unidentified says for people what data with NoTimeline lack. Programs have no line for it.
 	Unidentified string
+	// Server and Version mean the same as in an examination. Programs have no lines for them.
+	Server, Version string
 
 	// Server.observe sets these fields.
 	startedAt       time.Time // when the call began

@@ -45,6 +45,8 @@ type Builtin interface {
 	Reconcile(ctx context.Context) bool
 	// Problems returns the risks that the last Status has found in the settings of the server.
 	Problems() []problem.Problem
+	// OtherManager returns the fault of a server that another failover tool commands, or nil.
+	OtherManager(ctx context.Context) (problem.Faults, error)
 	// FollowAnew is like Follow, but the server gets all data of the primary, even if it could resume where it was.
 	// It keeps the old ones until then, with oldHistory as their [Facts.HistoryID]; "": that is not known.
 	FollowAnew(ctx context.Context, primary netip.Addr) (oldHistory string, err error)

@@ -56,12 +56,16 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	}, err
 }
 
-// Examine reports the mistakes of a running primary, which nothing else shows.
+// Examine reports the version and the mistakes of a running server, which nothing else shows.
 func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	a, err := s.statusWithGrace(ctx)
-	x := dbreport.Examination{Primary: a.Primary, Repairable: true, Durable: true}
+	x := dbreport.Examination{Server: a.Server, Version: a.Version, Primary: a.Primary, Repairable: true, Durable: true}
 	if a.Primary && !slices.Equal(a.Unready.Codes(), a.NoWrites.Codes()) { // each poll already reports NoWrites
 		x.Mistake = a.Unready
+	}
+	if b, ok := s.controller.(Builtin); ok && err == nil {
+		manager, _ := b.OtherManager(ctx) // a busy server may refuse this connection
+		x.Mistake = slices.Concat(x.Mistake, manager)
 	}
 	return x, err
 }

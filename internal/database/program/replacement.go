@@ -29,6 +29,9 @@ func (s *Server) Offer(ctx context.Context) (database.Offer, error) {
 	if a.Unready.Any() {
 		return database.Offer{}, a.Unready.Err()
 	}
+	if err := s.refuseOtherManager(ctx); err != nil {
+		return database.Offer{}, err
+	}
 	size, err := b.Size(ctx)
 	return database.Offer{Bytes: size}, err
 }

@@ -92,6 +92,9 @@ func (s *Server) Ready(ctx context.Context) error {
 	case a.Unready.Any():
 		return a.Unready.Err()
 	}
+	if err := s.refuseOtherManager(ctx); err != nil {
+		return err
+	}
 	if s.Synchronous > 0 {
 		if err := s.controller.SetSyncReplicas(ctx, SyncReplicas{}); err != nil {
 			return fmt.Errorf("the server does not make writes wait for replicas, which synchronous: %d needs: %w",
@@ -105,6 +108,20 @@ func (s *Server) Ready(ctx context.Context) error {
 		return err
 	}
 	return s.awaitFreshPoll(ctx)
+}
+
+// refuseOtherManager returns an error if another failover tool commands the server. Each of two such
+// tools would undo the promotions of the other.
+func (s *Server) refuseOtherManager(ctx context.Context) error {
+	b, ok := s.controller.(Builtin)
+	if !ok {
+		return nil
+	}
+	manager, err := b.OtherManager(ctx)
+	if err != nil {
+		return err
+	}
+	return manager.Err()
 }
 
 // awaitFreshPoll returns when the runner has handled a poll that began after this call. That takes

@@ -124,6 +124,7 @@ func parsePoll(replies []reply) (serverState, error) {
 	state.pid, _ = strconv.Atoi(firstField(replies[replyServer].text, "process_id"))
 	state.unapplied, _ = parseNumber(firstField(replies[replyStats].text, "unexpected_error_replies"))
 	state.configFile = firstField(replies[replyServer].text, "config_file")
+	state.Server, state.Version = parseVersion(replies[replyServer].text)
 	offset, err := state.parseReplication(replies)
 	if err != nil {
 		return serverState{}, err
