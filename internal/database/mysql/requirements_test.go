@@ -41,6 +41,13 @@ func TestRequirements(t *testing.T) {
 	primary, replica := one.Server.(testServer), two.Server.(testServer)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 
+	if !replica.install.maria {
+		const seconds = "SELECT connection_retry_count * connection_retry_interval FROM performance_schema.replication_connection_configuration"
+		if got := replica.must(t, seconds); number(got) < 3600 {
+			t.Errorf("during a pause, the replica would give up its source after %s s", got)
+		}
+	}
+
 	t.Log("somebody makes transactions read-only")
 	readOnly := "SET GLOBAL " + string(requiredOf(primary.install.maria, forWrites)[0].name)
 	for _, value := range []string{"ON", "OFF"} {

@@ -44,6 +44,9 @@ func number(text string) uint64 {
 // either returns the template for this server.
 func (c *session) either(mariaDB, mySQL template) template { return choose(c.maria, mariaDB, mySQL) }
 
+// retriesOfMySQL is a part of CHANGE REPLICATION SOURCE. MariaDB lacks it, and its default is similar.
+const retriesOfMySQL = ", SOURCE_RETRY_COUNT = 86400"
+
 // inMariaDB translates from the dialect of MySQL 8 to the dialect of MariaDB.
 var inMariaDB = strings.NewReplacer(
 	"rpl_semi_sync_source_wait_no_replica", "rpl_semi_sync_master_wait_no_slave",
@@ -52,7 +55,7 @@ var inMariaDB = strings.NewReplacer(
 	"Rpl_semi_sync_source_", "Rpl_semi_sync_master_",
 	"replica_net_timeout", "slave_net_timeout", "CHANGE REPLICATION SOURCE TO", "CHANGE MASTER TO",
 	"SOURCE_AUTO_POSITION = 1", "MASTER_USE_GTID = slave_pos", "SOURCE_AUTO_POSITION = 0", "MASTER_USE_GTID = no",
-	", GET_SOURCE_PUBLIC_KEY = 1", "", "SOURCE_", "MASTER_")
+	", GET_SOURCE_PUBLIC_KEY = 1", "", retriesOfMySQL, "", "SOURCE_", "MASTER_")
 
 func (c *session) translate(t template) string {
 	if c.maria {
