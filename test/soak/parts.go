@@ -48,7 +48,7 @@ var parts = []part{
 		name: "servers", summary: "the drivers with servers that Debian lacks: MySQL 8.4, Valkey 9, PostgreSQL 17",
 		servers: otherServers,
 		steps: []step{
-			{packages: words("./internal/database/mysql ./internal/database/postgres"), only: words("TestServersOfMySQL TestHalfTransactionOfMySQL TestCloneOfMySQL TestSyncedSlots TestCostOfSyncedRelayLog TestBinaryLogIsGone")},
+			{packages: words("./internal/database/mysql ./internal/database/postgres"), only: words("TestServersOfMySQL TestCatalogOfMySQL TestHalfTransactionOfMySQL TestCloneOfMySQL TestSyncedSlots TestCostOfSyncedRelayLog TestBinaryLogIsGone")},
 			{packages: words("./internal/database/redis"), subtests: "^valkey$", server: "valkey-server=9"},
 		},
 	},
