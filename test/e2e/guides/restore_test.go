@@ -98,7 +98,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestMajorUpgrade upgrades Debian's PostgreSQL to conda-forge's 17, in the place of Debian's package.
+// TestMajorUpgrade upgrades Debian's PostgreSQL to conda-forge's 18, in the place of Debian's package.
 func TestMajorUpgrade(t *testing.T) {
 	needs.OnlySoak(t)
 	t.Parallel()
@@ -109,8 +109,11 @@ func TestMajorUpgrade(t *testing.T) {
 	s.write()
 	for _, h := range s.cluster {
 		h.sh("mkdir /usr/lib/postgresql/18; ln -s " + programs + " /usr/lib/postgresql/18/bin\n" +
-			"pg_createcluster 18 main -o shared_buffers=16MB --locale $(sudo -u postgres psql -Atc 'SHOW lc_collate'); systemctl daemon-reload; systemctl start postgresql@18-main")
+			"pg_createcluster 18 main -o shared_buffers=16MB --locale $(sudo -u postgres psql -Atc 'SELECT datcollate FROM pg_database WHERE datname = current_database()'); systemctl daemon-reload; systemctl start postgresql@18-main")
 	}
+	// The page demands the newest minor release, and conda-forge can lag behind Debian: 17.12 gives
+	// each column the option pg_attver, which 18.6 refuses.
+	s.host("server-01").sh(`sudo -u postgres psql shop -c "UPDATE pg_attribute SET attoptions = NULL WHERE attrelid = 'orders'::regclass"`)
 	s.before("sed -i", func() {
 		first := s.host("server-01")
 		first.sh("sed -i 's|postgresql/17/main|postgresql/18/main|' /etc/murakumo.d/db.yml; systemctl restart murakumo")
@@ -119,6 +122,7 @@ func TestMajorUpgrade(t *testing.T) {
 	s.expectFewCommands(s.run("docs/databases/major-upgrade.md", "Upgrade"))
 	s.finish()
 	s.moveTo("server-03")
+	s.host("server-03").sh("sudo -u postgres psql -Atc 'SHOW server_version' | grep '^18'") // in a page, numbers may differ
 	s.finish()
 }
 
