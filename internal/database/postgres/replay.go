@@ -14,15 +14,33 @@ import (
 // The offset comes last: it must be at least as new as the other columns.
 const applyQuery = `SELECT a.pid::text, coalesce(a.wait_event = 'RecoveryRetrieveRetryInterval', false)::text,
  coalesce(pg_last_wal_receive_lsn() <= pg_last_wal_replay_lsn(), false)::text,
- coalesce(a.wait_event_type IN ('Lock', 'BufferPin') OR a.wait_event LIKE 'RecoveryConflict%', false)::text, pg_last_wal_replay_lsn()::text
+ ` + delaysReplay + `::text, pg_last_wal_replay_lsn()::text
  FROM pg_stat_activity a WHERE a.backend_type = 'startup'`
 
 // terminateClients ends all client transactions. The startup process would wait for them, for
 // max_standby_streaming_delay as it was when the wait began.
 const terminateClients = `SELECT count(pg_terminate_backend(pid))::text FROM pg_stat_activity WHERE backend_type = 'client backend' AND xact_start IS NOT NULL`
 
+// blockedAfter is how long the replay of a halted server may stand still before clients count as the
+// cause. The names of the waits for clients differ between versions, so only the effect counts.
+const blockedAfter = 200 * time.Millisecond
+
+// standstill measures how long a position has not changed.
+type standstill struct {
+	position string
+	since    time.Time
+}
+
+// observe records the present position, and returns how long it has been the same.
+func (s *standstill) observe(position string) time.Duration {
+	if s.since.IsZero() || position != s.position {
+		*s = standstill{position: position, since: time.Now()}
+	}
+	return time.Since(s.since)
+}
+
 // awaitApplied waits until a server without a WAL receiver has applied its WAL, and returns the
-// offset.
+// offset. If the replay stands still, it ends the transactions of clients.
 //
 // The WAL of a primary that died often ends within a record, which is never applied. After a
 // restart, nothing is known about what was received before. And unread segments from the archive
@@ -31,6 +49,7 @@ const terminateClients = `SELECT count(pg_terminate_backend(pid))::text FROM pg_
 // once, so two more sleeps before a query show that this is another wait.
 func (c *session) awaitApplied(ctx context.Context, unread bool) (uint64, error) {
 	process, first := "", 0 // the startup process when it first waited, and its sleep count then
+	var replay standstill
 	for {
 		slept := 0
 		if process != "" {
@@ -46,9 +65,14 @@ func (c *session) awaitApplied(ctx context.Context, unread bool) (uint64, error)
 		}
 		waits := row[1] == "true"
 		hasAll := row[2] == "true" && !unread
-		isBlocked := row[3] == "true"
+		isDelayed := row[3] == "true"
+		if waits || isDelayed { // no client is the cause
+			replay = standstill{}
+		}
+		isBlocked := replay.observe(row[4]) >= blockedAfter
 		switch {
 		case isBlocked:
+			replay = standstill{}
 			if _, err := c.row(ctx, terminateClients); err != nil {
 				return 0, err
 			}
@@ -81,7 +105,7 @@ const fetchStallTimeout = 5 * time.Second
 
 // awaitOffset waits until a server has applied its WAL up to an offset.
 func (c *session) awaitOffset(ctx context.Context, offset uint64) error {
-	last, since := "", time.Now()
+	var progress standstill
 	for {
 		row, err := c.values(ctx, 2,
 			fmt.Sprintf("SELECT concat(pg_last_wal_replay_lsn(), ' ', pg_last_wal_receive_lsn()), (pg_last_wal_replay_lsn() >= '%s')::text", lsn(offset)))
@@ -90,9 +114,8 @@ func (c *session) awaitOffset(ctx context.Context, offset uint64) error {
 			return err
 		case row[1] == "true":
 			return nil
-		case row[0] != last:
-			last, since = row[0], time.Now()
-		case time.Since(since) >= fetchStallTimeout:
+		}
+		if progress.observe(row[0]) >= fetchStallTimeout {
 			return fmt.Errorf("nothing has arrived for %v: the log of the server has the reason", fetchStallTimeout)
 		}
 		select {

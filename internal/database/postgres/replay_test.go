@@ -171,3 +171,65 @@ func TestPositionAfterRestart(t *testing.T) {
 	c.AwaitSettled(0)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
 }
+
+// TestCursorOnReplica: an open cursor pins a page that the replay has to clean. A halt ends that
+// client long before PostgreSQL would. A replay that is delayed on purpose costs no client.
+func TestCursorOnReplica(t *testing.T) {
+	needs.OnlySoak(t)
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	first, second := c.Hosts[0], c.Hosts[1]
+	replica := second.Server.(testServer)
+	c.Take(0)
+	c.AwaitSettled(0)
+	second.Stop()
+	second.Must("ALTER SYSTEM SET max_standby_streaming_delay = -1", "SELECT pg_reload_conf()")
+	first.Must("CREATE TABLE numbers (n int)", "INSERT INTO numbers VALUES (1)", "BEGIN; INSERT INTO numbers VALUES (2); ROLLBACK", "CREATE TABLE last ()")
+	await(t, second, "SELECT (to_regclass('last') IS NOT NULL)::text")
+	openCursor := func() *session {
+		t.Helper()
+		report := replica.application(t, "postgres", "postgres")
+		if _, err := report.row(t.Context(), "BEGIN; DECLARE c CURSOR FOR SELECT * FROM numbers; FETCH 1 FROM c"); err != nil {
+			t.Fatal(err)
+		}
+		return report
+	}
+	report := openCursor()
+	first.Must("VACUUM FREEZE numbers", "INSERT INTO numbers VALUES (3)")
+	await(t, second, "SELECT (wait_event LIKE 'Buffer%')::text FROM pg_stat_activity WHERE backend_type = 'startup'")
+	patient, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if _, err := replica.HaltReplication(patient); err != nil {
+		t.Fatalf("the cursor prevents a takeover: %v", err)
+	}
+	if got, err := second.SQL("SELECT string_agg(n::text, ',' ORDER BY n) FROM numbers"); got != "1,3" {
+		t.Errorf("the halted replica has the rows %q: %v", got, err)
+	}
+	if report.is(t.Context(), "true") {
+		t.Error("the cursor has blocked nothing")
+	}
+
+	t.Log("the replay stands still for recovery_min_apply_delay")
+	second.Start()
+	c.AwaitSettled(0)
+	second.Stop()
+	second.Must("ALTER SYSTEM SET recovery_min_apply_delay = '1h'", "SELECT pg_reload_conf()")
+	if err := needs.Poll(func() error {
+		first.Must("INSERT INTO numbers VALUES (4)")
+		if got, err := second.SQL("SELECT " + delaysReplay + "::text"); got != "true" {
+			return errors.Join(errors.New("the replay is not delayed"), err)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	report = openCursor()
+	short, cancel := context.WithTimeout(t.Context(), 10*blockedAfter)
+	defer cancel()
+	if _, err := replica.HaltReplication(short); err == nil {
+		t.Error("the halt does not wait for the delay")
+	}
+	if !report.is(t.Context(), "true") {
+		t.Error("the halt has ended a client that blocks nothing")
+	}
+}

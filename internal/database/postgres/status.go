@@ -37,7 +37,7 @@ var statusQuery = `SELECT pg_is_in_recovery()::text, (SELECT system_identifier::
  (SELECT concat(pid, ' ', extract(epoch FROM backend_start)) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
  CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END::text,
  ` + endedTransactions + `, ` + idsLeft + `,
- EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryApplyDelay')::text, ` + requiredColumns()
+ ` + delaysReplay + `::text, ` + requiredColumns()
 
 // read fills in the status of a running server, and returns the settings on which the promise
 // rests.
@@ -149,4 +149,6 @@ const (
 	streams = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 	replays = streams + " AND NOT pg_is_wal_replay_paused()"
 	unused  = "NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> 'murakumo')"
+	// The replay waits for recovery_min_apply_delay.
+	delaysReplay = "EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryApplyDelay')"
 )
