@@ -62,7 +62,7 @@ var (
 		`requested timeline \d+ (is not a child of this server's history|does not contain minimum recovery point)`,
 		`according to history file, WAL location [0-9A-F/]+ belongs to timeline \d+`,
 		`WAL (contains references to invalid pages|ends before (end of online backup|consistent recovery point))`,
-		`logical replication slot FILE exists, but "?wal_level"? < "?logical"?`,
+		`logical replication slot FILE exists, but "?wal_level"? < "?(logical|replica)"?`,
 		`too many replication slots active before shutdown`)
 	// wrongLine finds the message that precedes the error about a configuration file.
 	wrongLine = messageMatcher(`(unrecognized configuration parameter FILE|syntax error) in file FILE line \d+`,

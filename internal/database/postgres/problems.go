@@ -110,7 +110,7 @@ var (
 	slotUncopied = dbreport.Define[ofSlot](problem.Row{
 		Code: "postgres-slot-uncopied", Severity: problem.Info, Spread: problem.Shared,
 		Title: "{alias} on {host} lacks the logical replication slot {slot}", Reason: "its subscriber would stop after a takeover",
-		Remedy: "A replica copies the slot when it restarts, with wal_level = logical and room in max_replication_slots. " +
+		Remedy: "A replica copies the slot when it restarts, with room in max_replication_slots and, before version 19, wal_level = logical. " +
 			"It restarts by itself when no client uses it. Otherwise stop it at a good time by its own unit, as with systemctl stop postgresql@17-main. The daemon starts it again.",
 	})
 )

@@ -66,7 +66,7 @@ func (pm *promoter) promote(ctx context.Context, timeline uint64, g database.Syn
 	pm.follower.forgetSource()
 	// A subscriber can have read further on the last primary than this server's WAL goes. It would
 	// skip new WAL at the same offsets.
-	if _, err := c.row(ctx, "SELECT pg_switch_wal() WHERE EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"); err != nil {
+	if _, err := c.row(ctx, "SELECT pg_switch_wal() WHERE "+hasLogicalSlots); err != nil {
 		return err
 	}
 	pm.roles.renew(ctx, c)

@@ -162,8 +162,7 @@ func (rn *reconciler) isOverrideNeeded(ctx context.Context, c *session, name, wa
 	case walKeepSize:
 		return strings.Trim(wanted, "0 kMGTB") == ""
 	case feedback:
-		const noLogicalSlots = "NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"
-		return rn.copies.has("") || !c.is(ctx, noLogicalSlots)
+		return rn.copies.has("") || !c.is(ctx, "NOT "+hasLogicalSlots)
 	}
 	control, err := rn.control.readLocked(ctx)
 	n, err2 := strconv.Atoi(wanted)

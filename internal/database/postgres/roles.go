@@ -92,6 +92,7 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 		DO $$ BEGIN
 			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+role+`') THEN CREATE ROLE `+role+`; END IF;
 			IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '`+localRole+`') THEN CREATE ROLE `+localRole+`; END IF;
+			`+grantCheckpoint+`
 		END $$;
 		ALTER ROLE `+localRole+` SUPERUSER LOGIN PASSWORD NULL`+forever+`;
 		ALTER ROLE `+role+` LOGIN REPLICATION`+setPassword+forever+`;
@@ -108,6 +109,10 @@ func (ro *roleManager) create(ctx context.Context, c *session) error {
 	ro.created.Store(true)
 	return nil
 }
+
+// grantCheckpoint lets replicas request a checkpoint for a new slot, see leaveLowerLevelBehind. The
+// role can cause one anyway, with a base backup.
+const grantCheckpoint = `IF current_setting('effective_wal_level', true) IS NOT NULL THEN GRANT pg_checkpoint TO ` + role + `; END IF;`
 
 // rewindRights are the four rights that pg_rewind needs. Each database has its own.
 const rewindRights = `EXECUTE ON FUNCTION pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),

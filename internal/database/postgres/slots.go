@@ -20,6 +20,9 @@ import (
 // the slot, which a server reads when it starts. From then on, the copy follows what the subscriber
 // has confirmed, and is never ahead of it. The primary keeps no WAL for a copy.
 
+// hasLogicalSlots is an SQL condition about a server.
+const hasLogicalSlots = "EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical')"
+
 // logicalSlot is a replication slot for a subscriber.
 type logicalSlot struct {
 	Name, Database string
@@ -174,4 +177,14 @@ func (c *slotCopies) clonePending() map[string]slotFiles {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.pending)
+}
+
+// hasPendingBeyond reports whether a copy waits for the next start that is not among earlier ones.
+func (c *slotCopies) hasPendingBeyond(earlier map[string]slotFiles) bool {
+	for name := range c.clonePending() {
+		if _, ok := earlier[name]; !ok {
+			return true
+		}
+	}
+	return false
 }

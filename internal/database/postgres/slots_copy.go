@@ -108,6 +108,11 @@ func (sc *slotCopier) startRound() {
 // errMayBePaused ends a round when Reconcile has not followed the last poll.
 var errMayBePaused = errors.New("the database may be paused")
 
+// mayHaveCopies is the condition that a replica has logical slots, or WAL that suits them. Since
+// version 19, a primary with wal_level = replica writes such WAL while it has a logical slot, and
+// effective_wal_level shows that. When the last slot goes, the level falls, and its copy must go, too.
+const mayHaveCopies = `coalesce(current_setting('effective_wal_level', true), current_setting('wal_level')) = 'logical' OR ` + hasLogicalSlots
+
 // runRound advances or drops the copies to match the primary's slots, and queues the missing
 // copies.
 func (sc *slotCopier) runRound(ctx context.Context) error {
@@ -117,11 +122,12 @@ func (sc *slotCopier) runRound(ctx context.Context) error {
 	}
 	defer c.close()
 	row, err := c.values(ctx, 3,
-		"SELECT current_setting('wal_level'), current_setting('primary_conninfo'), current_setting('hot_standby_feedback')")
+		"SELECT ("+mayHaveCopies+")::text, current_setting('primary_conninfo'), current_setting('hot_standby_feedback')")
 	if err != nil {
 		return err
 	}
-	if row[0] != "logical" { // the server would not start with a logical slot
+	if row[0] != "true" {
+		sc.copies.forget()
 		return nil
 	}
 	_, port, _ := strings.Cut(row[1], " port=")
@@ -184,8 +190,30 @@ func (sc *slotCopier) runRound(ctx context.Context) error {
 	if !sc.mayChange.Load() {
 		return errMayBePaused
 	}
-	err = sc.queueMissing(ctx, p, timeline, onPrimary, here)
-	return errors.Join(append(errs, err, sc.requestRestart(ctx, c, p))...)
+	queued := sc.copies.clonePending()
+	errs = append(errs, sc.queueMissing(ctx, p, timeline, onPrimary, here))
+	if sc.copies.hasPendingBeyond(queued) {
+		errs = append(errs, c.leaveLowerLevelBehind(ctx, p))
+	}
+	return errors.Join(append(errs, sc.requestRestart(ctx, c, p))...)
+}
+
+// leaveLowerLevelBehind makes a primary whose level follows its slots write a checkpoint, and waits
+// until this replica has it. A start replays the WAL since the last checkpoint. If an earlier slot
+// was dropped in that WAL, the level falls there, and the server would invalidate the new copy.
+func (c *session) leaveLowerLevelBehind(ctx context.Context, primary *session) error {
+	if !primary.is(ctx, "current_setting('wal_level') <> 'logical'") {
+		return nil
+	}
+	row, err := primary.values(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()::text")
+	if err != nil {
+		return fmt.Errorf("write a checkpoint on the primary: %w", err)
+	}
+	end, err := parseLSN(row[0])
+	if err != nil {
+		return err
+	}
+	return c.awaitOffset(ctx, end)
 }
 
 // advance lets a copy follow its subscriber, as far as this replica has the WAL.
@@ -267,7 +295,7 @@ func (sc *slotCopier) requestRestart(ctx context.Context, c, p *session) error {
 		return err
 	} else if len(fit) == 0 {
 		sc.restarts.record(due)
-		sc.opts.Log.Warn("database: this replica cannot have copies of logical replication slots: set wal_level = logical, raise max_replication_slots, and restart PostgreSQL",
+		sc.opts.Log.Warn("database: this replica cannot have copies of logical replication slots: raise max_replication_slots, before version 19 set wal_level = logical, and restart PostgreSQL",
 			"alias", sc.opts.Alias, "problem", slotUncopied.Code)
 		return nil
 	}

@@ -27,6 +27,16 @@ func (si *slotInstaller) hasWAL(f slotFiles) bool {
 	return len(found) > 0
 }
 
+// startsWithSlots reports whether the server starts with a logical slot at a wal_level. A server
+// that knows effective_wal_level raises its level by itself.
+func (si *slotInstaller) startsWithSlots(ctx context.Context, level string) bool {
+	if level != "replica" {
+		return level == "logical"
+	}
+	_, err := si.install.setting(ctx, "effective_wal_level")
+	return err == nil
+}
+
 // installable returns the pending copies with which the server can start.
 func (si *slotInstaller) installable(
 	ctx context.Context, pending map[string]slotFiles,
@@ -35,7 +45,7 @@ func (si *slotInstaller) installable(
 	limit, err2 := si.install.setting(ctx, "max_replication_slots")
 	present, err3 := os.ReadDir(filepath.Join(si.data.Path, slotFile("")))
 	free, err4 := strconv.Atoi(limit)
-	if err := errors.Join(err, err2, err3, err4); err != nil || level != "logical" {
+	if err := errors.Join(err, err2, err3, err4); err != nil || !si.startsWithSlots(ctx, level) {
 		return nil, err
 	}
 	fit = map[string]slotFiles{}

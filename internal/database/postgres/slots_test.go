@@ -85,15 +85,74 @@ func TestNoRoomForSlots(t *testing.T) {
 	}
 }
 
-// seventeen returns the directory with the programs of PostgreSQL 17 or later.
-func seventeen(t *testing.T) string {
-	if *programs != "" {
-		text, err := needs.Command(filepath.Join(*programs, "postgres"), "--version").Output()
-		if err == nil && strings.Fields(string(text) + " 0 0 0")[2] >= "17" {
-			return *programs
+// TestSlotAtLowestLevel: a subscriber goes on after a move, with the lowest wal_level at which the
+// server makes logical slots. Since PostgreSQL 19 that is replica, and the level of the WAL follows the slots.
+func TestSlotAtLowestLevel(t *testing.T) {
+	needs.OnlySoak(t)
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	one, two := c.Hosts[0], c.Hosts[1]
+	if level, _ := one.SQL("SELECT current_setting('effective_wal_level', true)"); level != "" {
+		one.Must("ALTER SYSTEM SET wal_level = replica") // the copy brings it to the other host
+		primary := one.Server.(testServer)
+		if _, err := primary.install.run(t.Context(), "pg_ctl", "restart", "-w", "-D", primary.install.config, "-l", "/dev/null"); err != nil {
+			t.Fatal(err)
 		}
 	}
-	return needs.Conda(t, "postgresql-17")
+	c.Take(0)
+	c.AwaitSettled(0)
+	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)", "CREATE PUBLICATION numbers FOR TABLE test.numbers")
+
+	t.Log("the last slot goes, and so does its copy")
+	one.Must("SELECT pg_create_logical_replication_slot('trial', 'pgoutput')")
+	expectSlot(t, c, "trial")
+	c.AwaitSettled(0)
+	copies := two.Server.(testServer).slotCopier.copies
+	if err := needs.Poll(func() error {
+		if !copies.has("trial") {
+			return errors.New("the replica has not seen the slot")
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	one.Must("SELECT pg_drop_replication_slot('trial')")
+	await(t, two, "SELECT (NOT "+hasLogicalSlots+")::text")
+
+	t.Log("the next slot comes before the next checkpoint, and moves with the primary")
+	subscriber := newSingle(t)
+	subscribe(t, c, subscriber)
+	expectSlot(t, c, "read")
+	c.AwaitSettled(0)
+	rows := one.Confirmed(0, 10)
+	expectSubscribed(t, subscriber, rows)
+	one.Runner.Leave(rules.Leave{Planned: true})
+	if err := <-one.Ended; err != nil {
+		t.Error(err)
+	}
+	c.Take(1)
+	expectSubscribed(t, subscriber, two.Confirmed(100, 10))
+}
+
+// seventeen returns the argument for newServerOf that selects PostgreSQL 17 or later: the server
+// under test if it is that new.
+func seventeen(t *testing.T) string {
+	needs.OnlySoak(t)
+	needs.Root(t)
+	var version string
+	if *programs == "" {
+		version = needs.PostgresVersion(t)
+	} else {
+		text, err := needs.Command(filepath.Join(*programs, "postgres"), "--version").Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		version = strings.Fields(string(text))[2] // postgres (PostgreSQL) 17.2
+	}
+	if version >= "17" {
+		return *programs
+	}
+	return needs.Conda(t, "postgresql-18")
 }
 
 // TestSyncedSlots: before a cluster was adopted, PostgreSQL 17 or later has copied a slot to a replica, as Patroni lets it do. That one takes over with it.
