@@ -205,7 +205,7 @@ var parts = []part{
 const databaseMutants = "^(database|mysql|program|redis)$"
 
 // versionTests are the tests of the driver that depend on the version of PostgreSQL.
-var versionTests = words("TestConfirm TestCrash TestNeeds TestSyncedSlots TestLimits TestLimitsOfCopy TestLockedCatalog TestOverrides TestServers TestStuckShutdown TestStrangers TestWALIsGone TestWraparound")
+var versionTests = words("TestCatalog TestConfirm TestCrash TestCursorOnReplica TestNeeds TestSlotAtLowestLevel TestSyncedSlots TestLimits TestLimitsOfCopy TestLockedCatalog TestOverrides TestServers TestStuckShutdown TestStrangers TestWALIsGone TestWraparound")
 
 // faultsOf returns the part with the random faults of one product. Each run has other seeds, so several runs add up.
 func faultsOf(name, product string, flags []string, servers ...string) part {

@@ -69,6 +69,9 @@ func TestStrangers(t *testing.T) {
 	run(admin, "CREATE ROLE "+quoted, "CREATE DATABASE "+quoted+" OWNER "+quoted, "ALTER DATABASE postgres OWNER TO "+quoted)
 	planted := map[string]string{"search_path": "own, pg_catalog", "role": quoted, "standard_conforming_strings": "off", "client_encoding": "SJIS",
 		"local_preload_libraries": quote(secret), "application_name": quote(secret), "transform_null_equals": "on", "exit_on_error": "on", "bytea_output": "escape"}
+	if admin.is(t.Context(), "current_setting('server_version_num')::int >= 190000") { // it is always on there
+		delete(planted, "standard_conforming_strings")
+	}
 	for _, db := range []string{"postgres", name} {
 		owner := s.application(t, s.data.Owner.Name, db)
 		if db == name {
