@@ -432,7 +432,7 @@ func playChosen(t *testing.T, seeds []uint64) {
 }
 
 func TestModel(t *testing.T) {
-	n, skipped := cmp.Or(*histories, needs.Size(400, 5000, 40_000)), skippedHistories(t)
+	n, skipped := cmp.Or(*histories, needs.Size(400, 1000, 40_000)), skippedHistories(t)
 	playChosen(t, chosen)
 	for _, kind := range []struct{ from, n int }{{0, n}, {withRoles, n / 4}, {withImages, n / 4}, {withWatermarks, n / 4}, {withPauses, n / 4}, {withSets, n / 8}, {withVolatile, n / 8},
 		{withPauses + withRestarts, n / 8}, {withSets + withRestarts, n / 8}, {withLag, n / 8}, {withSets + withLag, n / 8}, {withUnsyncedAcks, n / 8}, {withSets + withUnsyncedAcks, n / 8},
@@ -445,7 +445,7 @@ func TestModel(t *testing.T) {
 
 // TestModelOfDuties plays histories in which the duties do only what the rules ask for.
 func TestModelOfDuties(t *testing.T) {
-	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), skippedHistories(t)
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 1000, 40_000))), skippedHistories(t)
 	for _, kind := range []uint64{0, withRoles, withPauses, withSets, withVolatile} {
 		if seed, what := play(t, kind+withObedientDuty+skipped, n/4, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)

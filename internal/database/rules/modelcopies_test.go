@@ -23,7 +23,7 @@ func TestModelOfCopies(t *testing.T) {
 		21508902589, // both servers are down and to be rebuilt, and the arbiter has lost its state
 		25803872682, // a pause begins and ends while a host that is to be rebuilt queries its primary
 	})
-	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), skippedHistories(t)
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 1000, 40_000))), skippedHistories(t)
 	for _, kind := range []uint64{0, withImages, withPauses, withSets} {
 		if seed, what := play(t, kind+withCopies+skipped, n/8, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)

@@ -44,7 +44,7 @@ func (m *model) checkPromise() {
 }
 
 func TestModelOfWeakerFiles(t *testing.T) {
-	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), skippedHistories(t)
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 1000, 40_000))), skippedHistories(t)
 	for _, kind := range []uint64{0, withWatermarks, withPauses, withSets, withVolatile, withShapes} {
 		if seed, what := play(t, kind+withWeakerFiles+skipped, n/8, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)

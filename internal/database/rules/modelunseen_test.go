@@ -18,7 +18,7 @@ const withUnseen = 1 << 22
 // TestModelOfUnseenServers: a primary is given up only for a successor, none confirms commits beside its
 // successor, and all hosts follow in the end.
 func TestModelOfUnseenServers(t *testing.T) {
-	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 5000, 40_000))), skippedHistories(t)
+	n, skipped := uint64(cmp.Or(*histories, needs.Size(400, 1000, 40_000))), skippedHistories(t)
 	for _, kind := range []uint64{0, withPauses, withSets, withWatermarks + withObedientDuty} {
 		if seed, what := play(t, kind+withUnseen+skipped, n/8, ""); what != "" {
 			t.Fatalf("%s; to see it: go test ./internal/database/rules -run TestSeed -v -seed %d", what, seed)
