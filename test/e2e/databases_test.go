@@ -84,6 +84,9 @@ func (s *series) play(t *testing.T) {
 	t.Log(s.report())
 	if s.combined {
 		s.sum.wrongReports.Judge(t, rate.DatabaseFaults)
+		if err := s.sum.reports.CheckCaps(); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

@@ -52,6 +52,8 @@ type mixedCluster struct {
 	stalls  *stallWatch
 	status  *statusWatch
 
+	standstills *standstillWatch
+
 	patching sync.Mutex
 	patches  map[string]patch // by machine
 }
@@ -84,6 +86,7 @@ func newMixedCluster(t *testing.T) *mixedCluster {
 		h.startDaemon(t)
 	}
 	c.status = watchStatus(t, c.lab.hosts)
+	c.standstills = watchStandstills(t, c.hosts)
 	return c
 }
 

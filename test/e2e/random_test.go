@@ -42,12 +42,14 @@ const (
 //   - After the faults, each client is served by address, name and listener, and the last hooks fit.
 //   - No daemon ends by itself.
 //
-// These depend on time, so they count only in make soak, and only in rounds in which the machine did not stand still:
-//   - Clients are served again within healWithin, and stay so until the next fault.
+// These count unless a daemon has just stood still, which is a fault that the machine has added:
 //   - No address leaves a host without a fault that explains it.
-//   - A client check moves a service away from each host at most once, and only if a client has missed it.
 //   - While the network is whole, no host adds an address that another one has.
 //   - Of two hosts that have an address, one keeps it.
+//
+// These depend on time, so they count only in make soak, and only in rounds in which the machine did not stand still:
+//   - Clients are served again within healWithin, and stay so until the next fault.
+//   - A client check moves a service away from each host at most once, and only if a client has missed it.
 //   - mrkmctl status and why --since say what the clients got: see package judge. This one counts as a rate: see package rate.
 //
 // A seed repeats the faults, but not what the daemons do in each millisecond.
@@ -70,6 +72,9 @@ func TestRandomFaults(t *testing.T) {
 	t.Log(sum)
 	if needs.Soak() {
 		sum.wrongReports.Judge(t, rate.Rounds)
+		if err := sum.reports.CheckCaps(); err != nil {
+			t.Error(err)
+		}
 	}
 	if needs.Soak() && sum.stalls > len(sum.healing)/2 {
 		t.Error("the machine stood still in most rounds, so the rules about time were not tested: repeat this on a quiet machine")
@@ -144,6 +149,7 @@ func (c *mixedCluster) playRound(t *testing.T, mishaps []*mishap, rest time.Dura
 		r.unhealed = c.awaitSpread(t)
 	}
 	r.changes, r.outages, r.stall = c.kernels.takeChanges(), c.outagesSince(r.began), c.stalls.take()
+	r.standstills = c.standstills.take(mishaps)
 	r.unreached = c.takeUnreachedMoves(t)
 	r.reports = c.judgeReports(askReports(t, mishaps[0].other.host, c.status, r.began), mishaps, r.changes)
 	return r

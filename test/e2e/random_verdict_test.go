@@ -31,16 +31,47 @@ type randomRound struct {
 	unreached                  []unreachedMove
 	reports                    judge.Ruling
 	stall                      time.Duration // the longest standstill of this machine
+	standstills                []standstill
 }
 
 func (r *randomRound) healing() time.Duration { return r.healed.Sub(r.faultsEnded) }
 
 // verdict returns the broken rules that fail the test, and those that a busy machine can explain.
 func (r *randomRound) verdict() (broken, excused []string) {
-	if needs.Soak() && r.stall < harmfulStall {
-		return append(r.brokenPromises(), r.brokenTimes()...), nil
+	broken = r.brokenPromises()
+	for i, c := range r.changes {
+		rule := r.brokenByChange(r.changes[:i], c)
+		if rule == "" {
+			continue
+		}
+		text := fmt.Sprintf("%s: %s %s", rule, timeOfDay(c.at), c)
+		if r.followsStandstill(c.at) {
+			excused = append(excused, text)
+		} else {
+			broken = append(broken, text)
+		}
 	}
-	return r.brokenPromises(), r.brokenTimes()
+	if needs.Soak() && r.stall < harmfulStall {
+		return append(broken, r.brokenTimes()...), excused
+	}
+	return broken, append(excused, r.brokenTimes()...)
+}
+
+func (r *randomRound) followsStandstill(at time.Time) bool {
+	return slices.ContainsFunc(r.standstills, func(s standstill) bool { return s.explains(at) })
+}
+
+// brokenByChange returns the rule about addresses that a change breaks, or "".
+func (r *randomRound) brokenByChange(earlier []addressChange, c addressChange) string {
+	switch {
+	case c.added && len(c.others) > 0 && !c.alias.exclusive && !r.wasNetworkBroken(c.at):
+		return "a second holder in a whole network"
+	case !c.added && !r.explainsLoss(c):
+		return "a move without a fault"
+	case r.haveBothYielded(earlier, c):
+		return "both hosts yield"
+	}
+	return ""
 }
 
 // brokenPromises returns the broken rules that hold on any machine.
@@ -60,20 +91,6 @@ func (r *randomRound) brokenPromises() (broken []string) {
 func (r *randomRound) brokenTimes() (broken []string) {
 	if r.unhealed == "" && r.healing() > r.healLimit() {
 		broken = append(broken, fmt.Sprintf("healed only %.1f s after the last fault", r.healing().Seconds()))
-	}
-	for i, c := range r.changes {
-		rule := ""
-		switch {
-		case c.added && len(c.others) > 0 && !c.alias.exclusive && !r.wasNetworkBroken(c.at):
-			rule = "a second holder in a whole network"
-		case !c.added && !r.explainsLoss(c):
-			rule = "a move without a fault"
-		case r.haveBothYielded(r.changes[:i], c):
-			rule = "both hosts yield"
-		default:
-			continue
-		}
-		broken = append(broken, fmt.Sprintf("%s: %s %s", rule, timeOfDay(c.at), c))
 	}
 	for _, o := range r.outages {
 		if r.isResting(o.from) && !o.onlyLate {
@@ -177,8 +194,8 @@ func (r *randomRound) haveBothYielded(earlier []addressChange, c addressChange) 
 
 // String returns the round in one line.
 func (r *randomRound) String() string {
-	return fmt.Sprintf("%v: %d changes of addresses, %d outages, healed after %.1f s, longest stall %.1f s",
-		r.mishaps, len(r.changes), len(r.outages), r.healing().Seconds(), r.stall.Seconds())
+	return fmt.Sprintf("%v: %d changes of addresses, %d outages, healed after %.1f s, longest stall %.1f s, %d standstills of daemons",
+		r.mishaps, len(r.changes), len(r.outages), r.healing().Seconds(), r.stall.Seconds(), len(r.standstills))
 }
 
 // story returns the faults, the changes of addresses and the outages of clients in their order, with the times of the daemons' logs.
@@ -196,6 +213,9 @@ func (r *randomRound) story() string {
 	}
 	for _, c := range r.changes {
 		lines = append(lines, line{c.at, c.String()})
+	}
+	for _, s := range r.standstills {
+		lines = append(lines, line{s.From, fmt.Sprintf("%s stands still from %v", s.host.name, s.Span)})
 	}
 	for _, o := range r.outages {
 		lines = append(lines, line{o.from, "  " + o.String()})
@@ -236,16 +256,16 @@ func TestRandomVerdictOfClients(t *testing.T) {
 	} {
 		r := test.round
 		r.faultsEnded = second(10)
-		if got := r.brokenRules(); got != test.want {
+		if got := ruleNames(append(r.brokenPromises(), r.brokenTimes()...)); got != test.want {
 			t.Errorf("%s\ngot %q, want %q", r.story(), got, test.want)
 		}
 	}
 }
 
-// brokenRules returns the names of all rules that a round breaks.
-func (r *randomRound) brokenRules() string {
+// ruleNames returns the names of broken rules.
+func ruleNames(broken []string) string {
 	var rules []string
-	for _, text := range append(r.brokenPromises(), r.brokenTimes()...) {
+	for _, text := range broken {
 		rule, _, _ := strings.Cut(text, ":")
 		rules = append(rules, rule)
 	}
@@ -253,7 +273,7 @@ func (r *randomRound) brokenRules() string {
 }
 
 // TestRandomVerdict: each rule about addresses finds its case, also those that real daemons show too rarely to rely on. The fault
-// is on h1, from second 1 to second 10, and all is well from second 20 on.
+// is on h1, from second 1 to second 10, and all is well from second 20 on. A daemon stands still from second 40 to second 41.
 func TestRandomVerdict(t *testing.T) {
 	const cut, frozen = "network cuts a host off", "daemon freezes"
 	for _, test := range []struct{ fault, alias, changes, want string }{
@@ -265,6 +285,9 @@ func TestRandomVerdict(t *testing.T) {
 		{cut, "x-plain", "0 +h3, 4 -h3, 4.1 +h2", "a move without a fault"},
 		{frozen, "plain", "0 +h1, 6 -h1, 6.1 +h2", ""},
 		{frozen, "plain", "0 +h1, 6 -h1, 6.1 +h2, 11 +h1, 11.1 -h1", "a second holder in a whole network"},
+		{frozen, "plain", "0 +h1, 43 +h2, 43.1 -h1", ""},
+		{frozen, "plain", "0 +h1, 57 -h1, 57.1 +h2", "a move without a fault"},
+		{frozen, "x-plain", "0 +h1, 43 +h2, 43.1 -h1", "two holders of an exclusive address"},
 	} {
 		second := func(s float64) time.Time { return time.Unix(0, int64(s*1e9)) }
 		kind := mishapKinds[slices.IndexFunc(mishapKinds, func(k mishapKind) bool { return k.name == test.fault })]
@@ -279,7 +302,9 @@ func TestRandomVerdict(t *testing.T) {
 		}
 		fault := &mishap{mishapKind: kind, host: &mixedHost{host: &host{name: "h1"}}, began: second(1), ended: second(10)}
 		r := &randomRound{mishaps: []*mishap{fault}, faultsEnded: fault.ended, healed: second(20), changes: kernels.takeChanges()}
-		if got := r.brokenRules(); got != test.want {
+		r.standstills = []standstill{{Span: judge.Span{From: second(40), To: second(41)}}}
+		broken, _ := r.verdict()
+		if got := ruleNames(broken); got != test.want {
 			t.Errorf("%s, %s: %s: got %q, want %q", test.fault, test.alias, test.changes, got, test.want)
 		}
 	}

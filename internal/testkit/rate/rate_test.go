@@ -2,38 +2,21 @@ package rate
 
 import "testing"
 
-func TestIsWorseThan(t *testing.T) {
+// TestLimits has the fewest wrong reports that fail a run of the size of make soak.
+func TestLimits(t *testing.T) {
 	for _, test := range []struct {
-		now, before Count
-		want        bool
+		limit float64
+		fails Count
 	}{
-		{Count{0, 0}, Count{2, 360}, false},
-		{Count{1, 100}, Count{0, 400}, false}, // by chance in one run of five
-		{Count{2, 100}, Count{0, 400}, false}, // in one of 25
-		{Count{3, 100}, Count{0, 400}, true},  // in one of 128
-		{Count{24, 360}, Count{2, 360}, true},
-		{Count{2, 360}, Count{24, 360}, false},
-		{Count{60, 600}, Count{10, 100}, false},
-		{Count{5, 5}, Count{2, 360}, true},
+		{Nights, Count{13, 1200}},
+		{OutageStories, Count{3, 30}},
+		{Rounds, Count{6, 60}},
+		{DatabaseFaults, Count{5, 40}},
+		{Nights, Count{2, 2}}, // one wrong report fails no test, however few its trials are
 	} {
-		if got := test.now.isWorseThan(test.before); got != test.want {
-			t.Errorf("%v is worse than %v: %v", test.now, test.before, got)
-		}
-	}
-}
-
-// A single wrong report fails no test, however few its trials are.
-func TestOneWrongReportPasses(t *testing.T) {
-	if one := (Count{Wrong: 1, Trials: 1}); one.isWorseThan(Count{Wrong: 0, Trials: 1000}) {
-		t.Error("one wrong report fails a test")
-	}
-}
-
-// Each count of 0.11 has enough trials to fail a run of 30 in which every fourth report is wrong.
-func TestCountsCanFail(t *testing.T) {
-	for _, released := range []Count{Nights, OutageStories, Rounds, DatabaseFaults} {
-		if bad := (Count{Wrong: 8, Trials: 30}); !bad.isWorseThan(released) {
-			t.Errorf("%v passes beside %v", bad, released)
+		passes := Count{test.fails.Wrong - 1, test.fails.Trials}
+		if !test.fails.exceeds(test.limit) || passes.exceeds(test.limit) {
+			t.Errorf("limit %v: %v should fail, and %v should pass", test.limit, test.fails, passes)
 		}
 	}
 }

@@ -5,20 +5,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/report/control"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
 // TestStandbyWasAwayForLong: the arbiter no longer lists a standby, because it was off for long or an operator had removed it. The active
 // host dies before the standby is back. It may still work, so the standby waits, and every host says for whom, and what to type.
 func TestStandbyWasAwayForLong(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.OneActive()
 		c.Exclusive()
@@ -84,8 +81,7 @@ func TestStandbyWasAwayForLong(t *testing.T) {
 // TestCutOffWithoutRecords: the arbiter lists only the active host, which is cut off and works. The others lose their power, so no table has
 // its records any more. Nobody releases its lease without naming it.
 func TestCutOffWithoutRecords(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.OneActive()
 		c.Exclusive()
@@ -125,7 +121,6 @@ func TestCutOffWithoutRecords(t *testing.T) {
 
 // TestActiveHostDiesAgain: something makes the active host crash again and again. It is always back soon, so nobody misses it for long.
 func TestActiveHostDiesAgain(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		active, next := c.Hosts[0], c.Hosts[1]
 		for range 4 {
@@ -150,8 +145,7 @@ func TestActiveHostDiesAgain(t *testing.T) {
 //
 // A listener leads to a name of the host that is missing the first time. Nobody calls it misspelt.
 func TestPowerFlickers(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.OneActive()
 		c.Exclusive()

@@ -3,7 +3,6 @@ package sim_test
 import (
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -13,7 +12,7 @@ import (
 
 // TestSecondAddressIsNoVirtualIP: a service without a virtual IP has all addresses of its active host, and none of a standby.
 func TestSecondAddressIsNoVirtualIP(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		c.OneActive()
 		for i, h := range c.Hosts {

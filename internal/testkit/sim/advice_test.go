@@ -3,7 +3,6 @@ package sim_test
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -57,7 +56,7 @@ func TestAddedUnitHasNotEnded(t *testing.T) {
 
 // TestNameThatNeverWorked: its check is the cause of the outage, and its removal the end.
 func TestNameThatNeverWorked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 1)
 		defer c.Stop()
 		h := c.Hosts[0]

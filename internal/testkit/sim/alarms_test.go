@@ -10,11 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -91,7 +91,7 @@ func (p *pager) configure(hosts ...*sim.Host) {
 // withPager runs a story on hosts that all have the webhook, unless change takes it away.
 func withPager(t *testing.T, hosts int, change func(*sim.Cluster), story func(*testing.T, *sim.Cluster, *pager)) {
 	p := newPager(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, hosts)
 		defer c.Stop()
 		c.OneActive()
@@ -251,6 +251,7 @@ func TestLongOutageIsQuiet(t *testing.T) {
 
 // The last two of many hosts have another webhook than the speaker. It gets each notice soon, and once.
 func TestDestinationOfLateHosts(t *testing.T) {
+	needs.OnlySoak(t)
 	second := newPager(t)
 	withPager(t, 11, func(c *sim.Cluster) { second.configure(c.Hosts[9:]...) }, func(t *testing.T, c *sim.Cluster, p *pager) {
 		onAll(c, (*sim.Host).Break)
@@ -345,7 +346,7 @@ func TestFlappingHasFewNotices(t *testing.T) {
 // With activity-check, no host is active during start-delay.
 func TestStartDelayIsNoOutage(t *testing.T) {
 	p := newPager(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		p.configure(c.Hosts...)
@@ -360,7 +361,7 @@ func TestStartDelayIsNoOutage(t *testing.T) {
 // The takeover of a database is no outage. Without a server that works, it is one.
 func TestDatabaseHasNotices(t *testing.T) {
 	p := newPager(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		s := newDatabaseStory(t, sim.NewCluster(t, 3))
 		defer s.end()
 		p.configure(s.Hosts...)

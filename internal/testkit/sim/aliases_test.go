@@ -3,7 +3,6 @@ package sim_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -16,7 +15,7 @@ import (
 // costs a few steps for each alias.
 func TestManyAliases(t *testing.T) {
 	aliases := needs.Size(200, 200, 1000)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		first, second := c.Hosts[0], c.Hosts[1]

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -27,7 +26,7 @@ type diary struct {
 }
 
 func withDiary(t *testing.T, hosts int, prepare func(*sim.Cluster), story func(diary)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, hosts)
 		c.OneActive()
 		for _, h := range c.Hosts[2:] {

@@ -3,7 +3,6 @@ package sim_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/report/journal"
@@ -13,9 +12,9 @@ import (
 // Both candidates lose their power, and other hosts run on. These notice that late or never, so they date nothing.
 func TestPowerFailureBesideBystanders(t *testing.T) {
 	for i, away := range []time.Duration{4 * time.Second, 8 * time.Second, 15 * time.Second, 30 * time.Second} {
-		for seed := range uint64(5) {
+		for seed := range sweep[uint64](5) {
 			t.Run(fmt.Sprint(away, "/", seed), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				bubble(t, func(t *testing.T) {
 					c := sim.NewSeededCluster(t, 4, seed+10*uint64(i))
 					defer c.Stop()
 					c.OneActive()

@@ -4,19 +4,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/core/sighting"
 	"murakumo/internal/report/why"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
 // TestCauses: each fault hits the active host of a cluster that has a past, and the story has its
 // reasons, and no others.
 func TestCauses(t *testing.T) {
-	needs.Long(t)
 	for _, c := range []struct {
 		name  string
 		form  form
@@ -32,7 +29,7 @@ func TestCauses(t *testing.T) {
 		{"a host is drained", withRounds, (*trial).drain, []sighting.Code{sighting.Drained}},
 	} {
 		t.Run(c.name+", "+c.form.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				o := newOutages(t, c.form, 0)
 				defer o.Stop()
 				active := o.Hosts[0]
@@ -62,7 +59,7 @@ func TestCauses(t *testing.T) {
 
 // TestHangingHookIsNamed: while on-inactivate hangs, each host says that the takeover waits for it.
 func TestHangingHookIsNamed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		o := newOutages(t, withVIP, 0)
 		defer o.Stop()
 		o.Hosts[0].HangHooks()
@@ -82,7 +79,7 @@ func TestHangingHookIsNamed(t *testing.T) {
 // TestStoppedMasterHadServed: with activity-check, too, the other hosts know for how long a host
 // without a journal was active.
 func TestStoppedMasterHadServed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		o := newOutages(t, withRounds, 0)
 		defer o.Stop()
 		o.try((*trial).drain, o.Hosts[0], nil, 10*time.Second)

@@ -25,6 +25,7 @@ var runs = flag.Int("runs", 0, "how many clusters a test runs through random fau
 // randomStories runs a story with one seed after the other. A story that fails prints the command that runs it alone.
 // That command tries several times, because no seed decides which host wins a race.
 func randomStories(t *testing.T, usual int, story func(t *testing.T, seed uint64)) {
+	t.Parallel()
 	first, test := needs.Seed(t), t.Name()
 	for i := range cmp.Or(*runs, usual) {
 		seed := first + uint64(i)
@@ -39,8 +40,8 @@ func randomStories(t *testing.T, usual int, story func(t *testing.T, seed uint64
 	}
 }
 
-// countedStories runs random stories that return whether a report was wrong, and compares their rate with that of 0.11.
-func countedStories(t *testing.T, usual int, released rate.Count, story func(t *testing.T, seed uint64) (isWrong bool)) {
+// countedStories runs random stories that return whether a report was wrong, and compares their rate with a limit.
+func countedStories(t *testing.T, usual int, limit float64, story func(t *testing.T, seed uint64) (isWrong bool)) {
 	var count rate.Count
 	top := t
 	randomStories(t, usual, func(t *testing.T, seed uint64) {
@@ -50,14 +51,13 @@ func countedStories(t *testing.T, usual int, released rate.Count, story func(t *
 			top.Logf("a report was wrong: MURAKUMO_SEED=%d go test -v ./internal/testkit/sim -run '^%s$' -runs 1 -count 10", seed, top.Name())
 		}
 	})
-	count.Judge(t, released)
+	count.Judge(t, limit)
 }
 
 // TestDutyChaos runs clusters through random faults. Afterwards exactly one node is active, and it stays so as long as
 // nothing happens to it. An exclusive alias never has two. `go test -run TestDutyChaos -runs 1000` runs more clusters.
 func TestDutyChaos(t *testing.T) {
-	needs.Long(t)
-	randomStories(t, needs.Size(5, 5, 50), func(t *testing.T, seed uint64) {
+	randomStories(t, needs.Size(3, 3, 50), func(t *testing.T, seed uint64) {
 		c := chaos{random: rand.New(rand.NewPCG(seed, 0)), removed: map[*sim.Host]bool{}}
 		c.run(t, seed)
 	})

@@ -327,7 +327,6 @@ func TestSingleFailure(t *testing.T) {
 
 // TestThreeTesters: of many standbys, three test. Others replace those that cannot.
 func TestThreeTesters(t *testing.T) {
-	needs.Long(t)
 	oneActiveOf(t, 7, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		wantTesters(t, c, 1, 2, 3)
 		synctest.Wait()
@@ -511,9 +510,9 @@ func TestAnswerNeverEnds(t *testing.T) {
 
 // TestClientChecksOfManyServices: 200 services are each tested every second, with a few packets.
 func TestClientChecksOfManyServices(t *testing.T) {
-	needs.Long(t)
+	needs.OnlySoak(t)
 	const services = 200
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		defer c.Stop()
 		for _, h := range c.Hosts {

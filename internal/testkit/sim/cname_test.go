@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -70,7 +69,7 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				c, _ := fleet(t, 3, 0)
 				for _, h := range c.Hosts {
 					h.Edit(func(cfg *config.Config) { cfg.DNS.Port = 53 })

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -41,7 +40,7 @@ func TestDatabaseStories(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				s := newDatabaseStory(t, clusterOf(t, string(text)))
 				defer s.end()
 				for i, line := range strings.Split(string(text), "\n") {

@@ -28,8 +28,7 @@ var databaseFaults = []string{
 // TestDatabaseChaos runs a database through random faults, none of which destroys data. No
 // confirmed commit is lost. Afterwards one host confirms commits, and the other hosts follow it.
 func TestDatabaseChaos(t *testing.T) {
-	needs.Long(t)
-	randomStories(t, needs.Size(3, 3, 50), func(t *testing.T, seed uint64) {
+	randomStories(t, needs.Size(1, 1, 50), func(t *testing.T, seed uint64) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		s := newDatabaseStory(t, sim.NewSeededCluster(t, 3, seed))
 		defer s.end()

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -17,7 +16,6 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -34,7 +32,7 @@ type keyStory struct {
 
 // withWebServer runs f while the first host is the primary. The file of the web server has no alias.
 func withWebServer(t *testing.T, keys []string, f func(s keyStory)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		s := keyStory{Cluster: c, t: t, data: c.Hosts[:3], web: c.Hosts[3]}
 		defer newDatabaseStory(t, c).end()
@@ -197,7 +195,6 @@ func TestNoDataHostWithoutKey(t *testing.T) {
 // A data host that does not get the key is none any more: no takeover waits for it, and it takes nothing
 // over, although it has all data and the best priority.
 func TestDataHostLosesKey(t *testing.T) {
-	needs.Long(t)
 	withWebServer(t, nil, func(s keyStory) {
 		s.addAlias()
 		time.Sleep(20 * time.Second)
@@ -354,7 +351,7 @@ func TestRequestsNeedDatabaseKey(t *testing.T) {
 // A new database is refused until its file has a key. A reload is enough for that.
 func TestNewDatabaseNeedsKey(t *testing.T) {
 	for _, key := range []string{authKey, firstKey} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			c := sim.NewCluster(t, 3)
 			s := keyStory{Cluster: c, t: t, data: c.Hosts}
 			defer newDatabaseStory(t, c).end()
@@ -383,7 +380,6 @@ func TestNewDatabaseNeedsKey(t *testing.T) {
 
 // Each host in turn takes each step. From the word auth-key on, nothing is wrong, and the primary can move in every state.
 func TestDatabaseKeyChanges(t *testing.T) {
-	needs.Long(t)
 	withWebServer(t, nil, func(s keyStory) {
 		if text := s.findings(s.web); !strings.Contains(text, "each host with the auth-key can copy the data of") {
 			s.t.Errorf("without a key, the doctor says:\n%s", text)

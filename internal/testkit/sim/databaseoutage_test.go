@@ -3,7 +3,6 @@ package sim_test
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/core/cause"
@@ -15,8 +14,9 @@ import (
 // A primary is restarted between two polls. Wherever that falls between polls and health checks, the
 // journal names the restart, and its outage begins no later than the restart.
 func TestDatabaseRestartBetweenPolls(t *testing.T) {
-	for offset := 10 * time.Millisecond; offset < time.Second; offset += 245 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
+	for step := range sweep[time.Duration](5) {
+		offset := (10 + 245*step) * time.Millisecond
+		bubble(t, func(t *testing.T) {
 			s := newDatabaseStory(t, sim.NewCluster(t, 3))
 			defer s.end()
 			s.setUp()
@@ -45,8 +45,9 @@ func TestDatabaseRestartBetweenPolls(t *testing.T) {
 
 // Wherever a short hang of the primary falls between polls, the history has it from 3 s on, and not below 2 s.
 func TestShortHangIsInHistory(t *testing.T) {
-	for offset := 10 * time.Millisecond; offset < time.Second; offset += 245 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
+	for step := range sweep[time.Duration](5) {
+		offset := (10 + 245*step) * time.Millisecond
+		bubble(t, func(t *testing.T) {
 			s := newDatabaseStory(t, sim.NewCluster(t, 3))
 			defer s.end()
 			s.setUp()
@@ -65,7 +66,7 @@ func TestShortHangIsInHistory(t *testing.T) {
 
 // Two hosts take turns in waiting for the data of a dead primary. Each wait ends with its attempt, after at most 8 s.
 func TestWaitForDataEndsWithAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		s := newDatabaseStory(t, sim.NewCluster(t, 3))
 		defer s.end()
 		for _, line := range []string{
@@ -91,7 +92,7 @@ func TestWaitForDataEndsWithAttempt(t *testing.T) {
 
 // A daemon has no server examined whose commits wait, or that does not follow. An operator has.
 func TestExamineIfCalm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		s := newDatabaseStory(t, sim.NewCluster(t, 3))
 		defer s.end()
 		expect := func(isCalm bool) {
@@ -145,7 +146,7 @@ func TestOutlookAfterReplicaHasStopped(t *testing.T) {
 		}),
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				s := newDatabaseStory(t, sim.NewCluster(t, 3))
 				defer s.end()
 				for _, line := range lines {

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/cluster/state"
@@ -16,7 +15,6 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/disaster"
 	"murakumo/internal/report/control"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -35,7 +33,7 @@ func playDisaster(t *testing.T, hostsInAms int, play func(d *disasterStory)) {
 
 // prepareDisaster is playDisaster before any daemon has started.
 func prepareDisaster(t *testing.T, hostsInAms int, play func(d *disasterStory)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		sites := []string{"fra", "fra", "fra", "ams", "ams"}[:3+hostsInAms]
 		c := sim.NewCluster(t, len(sites)).WithSites(30*time.Millisecond, sites...)
 		c.ManyCandidates()
@@ -167,7 +165,6 @@ func TestLostSiteReturnsWithoutLink(t *testing.T) {
 }
 
 func TestLostSiteReturnsWithLink(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 1, func(d *disasterStory) {
 		d.loseFra()()
 		d.powerOn("fra")
@@ -179,7 +176,6 @@ func TestLostSiteReturnsWithLink(t *testing.T) {
 
 // TestPromotedHostRestarts: it is the only voter, although no file lists it.
 func TestPromotedHostRestarts(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 2, func(d *disasterStory) {
 		d.loseFra()
 		d.say("within 20s 5 follows 4", "wait 5s", "the daemon of 4 restarts", "wait 10s", "within 20s a commit is confirmed")
@@ -189,7 +185,6 @@ func TestPromotedHostRestarts(t *testing.T) {
 
 // TestPromotedHostLacksKey: the files of the first site are enough.
 func TestPromotedHostLacksKey(t *testing.T) {
-	needs.Long(t)
 	prepareDisaster(t, 1, func(d *disasterStory) {
 		d.say("4 lacks the key sites", "the database runs")
 		d.loseFra()
@@ -200,7 +195,6 @@ func TestPromotedHostLacksKey(t *testing.T) {
 
 // TestHostHasMissedSecondSite: a host of fra has never heard of ams. It returns before the others, without the link.
 func TestHostHasMissedSecondSite(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 1, func(d *disasterStory) {
 		d.loseFra()
 		disk := state.Open(filepath.Join(d.Hosts[1].Disk(), "lib", "murakumo"), d.Hosts[1].Addr, slog.New(slog.DiscardHandler))
@@ -236,7 +230,6 @@ func TestPromoteAsksFirst(t *testing.T) {
 
 // TestFarSiteIsOnlyDown: that stops no failover and no restart, also after a long time.
 func TestFarSiteIsOnlyDown(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 1, func(d *disasterStory) {
 		d.powerOff("ams")
 		time.Sleep(disaster.Grace + 5*time.Second)
@@ -249,7 +242,6 @@ func TestFarSiteIsOnlyDown(t *testing.T) {
 
 // TestPrimaryEndsUnheard: the witness never stops. The data hosts do, while the link is cut.
 func TestPrimaryEndsUnheard(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 1, func(d *disasterStory) {
 		d.CutSite("fra")
 		d.say("1 dies", "2 dies")
@@ -263,7 +255,6 @@ func TestPrimaryEndsUnheard(t *testing.T) {
 
 // TestBothSitesAreGivenUp: ams is promoted and lost, too. An operator tells fra so. Then ams returns.
 func TestBothSitesAreGivenUp(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 1, func(d *disasterStory) {
 		heal := d.loseFra()
 		d.say("wait 5s")
@@ -284,7 +275,6 @@ func TestBothSitesAreGivenUp(t *testing.T) {
 
 // TestSiteThatNeverStopped: this is the stated limit. When the link returns, the promotion counts.
 func TestSiteThatNeverStopped(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 1, func(d *disasterStory) {
 		heal := d.CutSite("fra")
 		d.say("wait 12s")
@@ -317,7 +307,6 @@ func TestFirstSiteIsLostInDrill(t *testing.T) {
 
 // TestDrillOnOneHost: the voters stay, so the primary stops with their site. promote starts it again, and nothing is lost.
 func TestDrillOnOneHost(t *testing.T) {
-	needs.Long(t)
 	playDisaster(t, 1, func(d *disasterStory) {
 		d.say("on 1: move to 4", "within 5s 4 confirms commits", "wait 10s")
 		d.powerOff("fra")

@@ -35,7 +35,7 @@ func oneActiveWith(t *testing.T, change func(*sim.Cluster), f func(t *testing.T,
 // oneActiveOf is oneActiveWith for another number of hosts. All of them are candidates.
 func oneActiveOf(t *testing.T, hosts int, change func(*sim.Cluster), f func(t *testing.T, c *sim.Cluster) (end *sim.Host)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, hosts)
 		if hosts > 4 {
 			c.ManyCandidates()
@@ -113,7 +113,6 @@ func TestDutyServiceDies(t *testing.T) {
 // TestDutyServiceFlaps: a service that is up for 3 s and down for 3 s moves the VIP once. With preempt, the master gets the
 // duty back after it has been healthy for that time.
 func TestDutyServiceFlaps(t *testing.T) {
-	needs.Long(t)
 	for _, preempt := range []time.Duration{0, 10 * time.Second} {
 		oneActiveWith(t, func(c *sim.Cluster) {
 			for _, h := range c.Hosts {
@@ -228,7 +227,6 @@ func TestDutyShorterTakeover(t *testing.T) {
 // TestDutyMasters: all hosts have the same file, so each is a master. The one with the lowest address is active. After
 // a partition, the one of the larger side stays.
 func TestDutyMasters(t *testing.T) {
-	needs.Long(t)
 	oneActiveWith(t, func(c *sim.Cluster) {
 		c.Hosts[0].Slow(time.Second) // its first check still runs when those of the others have ended
 		for _, h := range c.Hosts {
@@ -281,7 +279,6 @@ func TestDutyDaemonIsGone(t *testing.T) {
 // TestDutyRenamed: an alias gets another name on one host after the other. The virtual IP is never on two hosts, although
 // both names have an active node.
 func TestDutyRenamed(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		rename := func(h *sim.Host, name string) {
 			h.Edit(func(cfg *config.Config) {
@@ -396,7 +393,7 @@ func TestDutyHookHangs(t *testing.T) {
 // TestDutyWithoutVIP: with dns: active, an alias leads to a node only after its on-activate succeeded. A dead host
 // is no longer answered as soon as another one took over, long before it is declared dead.
 func TestDutyWithoutVIP(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.OneActive()
 		for _, h := range c.Hosts {
@@ -481,7 +478,7 @@ func TestDutyReload(t *testing.T) {
 // TestDutyBesideOlderForm: the file of the master still has activity-check. When the master dies, a host with the
 // newer form takes over. When it returns, it gets the duty back, as activity-check does.
 func TestDutyBesideOlderForm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		older := c.Hosts[0].File()
 		c.OneActive()
@@ -518,8 +515,7 @@ func TestDutyBesideOlderForm(t *testing.T) {
 // TestDutyFromOlderForm: the files change from activity-check to the alias, one host after the other. The active
 // node keeps the duty, and no hook runs.
 func TestDutyFromOlderForm(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.Start()
 		defer c.Stop()

@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -17,7 +15,6 @@ import (
 // TestDutyWithTheAddressOfAHost: after a reload, the virtual IP in all files is the address of another host. That host keeps it,
 // and the active node keeps the virtual IP of before.
 func TestDutyWithTheAddressOfAHost(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		set := func(vip netip.Prefix) {
@@ -46,7 +43,6 @@ func TestDutyWithTheAddressOfAHost(t *testing.T) {
 // TestDutyWrongKey: a host with another auth-key sees no peers and never becomes active, not even the preferred one with a
 // takeover-after so short that it passes before any peer has refused the key.
 func TestDutyWrongKey(t *testing.T) {
-	needs.Long(t)
 	for i := range 2 {
 		oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 			c.World.SilenceNeighbours()
@@ -70,7 +66,6 @@ func TestDutyWrongKey(t *testing.T) {
 // TestDutyDiesBesideWrongKey: one of three hosts has another auth-key. When the active host dies, the remaining one takes
 // over, although the only host that responds refuses its key.
 func TestDutyDiesBesideWrongKey(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		stranger := c.Hosts[2]
 		stranger.Shutdown()
@@ -89,8 +84,7 @@ func TestDutyDiesBesideWrongKey(t *testing.T) {
 // TestDutyPartitionAndWrongKey: each side of a partition has an active node, and a host with another auth-key refuses one
 // of them. When the network returns, the better one stays active, and only the other one releases the duty.
 func TestDutyPartitionAndWrongKey(t *testing.T) {
-	needs.Long(t)
-	for offset := range 10 { // from a heartbeat
+	for offset := range sweep(10) { // from a heartbeat
 		oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 			stranger := c.Hosts[2]
 			stranger.Shutdown()
@@ -115,7 +109,6 @@ func TestDutyPartitionAndWrongKey(t *testing.T) {
 // TestDutyWrongKeyAfterRestart: the active host gets another auth-key and is restarted. It kept its duty, and releases it
 // before another host takes over.
 func TestDutyWrongKeyAfterRestart(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		stranger, start := c.Hosts[0], time.Now()
 		stranger.Edit(useAnotherKey)
@@ -134,8 +127,7 @@ func TestDutyWrongKeyAfterRestart(t *testing.T) {
 // TestWrongKeyInTheOlderForm: with activity-check, too, a host with another auth-key never acts. If it was active, it
 // runs on-inactivate.
 func TestWrongKeyInTheOlderForm(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		for _, h := range c.Hosts {
 			h.Edit(func(cfg *config.Config) { cfg.ActivityChecks[0].Rule.StartDelay = 0 })
@@ -166,7 +158,7 @@ func useAnotherKey(cfg *config.Config) { cfg.AuthKeys = []string{"another key"} 
 
 // TestDutyForeignAddress: the file of the master has an address that is not on its machine, so the next host acts.
 func TestDutyForeignAddress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.OneActive()
 		c.Hosts[0].Foreign = true
@@ -185,7 +177,6 @@ func TestDutyForeignAddress(t *testing.T) {
 // TestDutyLosesAddress: the address of the active host is taken from its machine, which stays on the same network. Another
 // host takes over, and only that one has the VIP, also when the address is back.
 func TestDutyLosesAddress(t *testing.T) {
-	needs.Long(t)
 	for _, outage := range []time.Duration{time.Second, time.Minute} {
 		t.Run(outage.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -210,9 +201,8 @@ func TestDutyLosesAddress(t *testing.T) {
 // TestTwoHostsWithOneName: the master has the name of another host, which started first. It never acts, in either form
 // of the file, and the next host does.
 func TestTwoHostsWithOneName(t *testing.T) {
-	needs.Long(t)
 	for _, older := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			c := sim.NewCluster(t, 3)
 			if !older {
 				c.OneActive()

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -20,7 +19,6 @@ import (
 // many runs f on a dozen candidates or more. The first host is active. f returns the host that is active in the end.
 func many(t *testing.T, f func(t *testing.T, c *sim.Cluster) (end *sim.Host)) {
 	t.Helper()
-	needs.Long(t)
 	oneActiveOf(t, needs.Size(12, 12, 14), func(*sim.Cluster) {}, f)
 }
 
@@ -168,11 +166,11 @@ func TestManyOrderChanges(t *testing.T) {
 
 // TestManyPackets: what a candidate sends does not grow with their number.
 func TestManyPackets(t *testing.T) {
-	needs.Long(t)
+	needs.OnlySoak(t)
 	rate := map[int]float64{}
-	more := needs.Size(16, 16, 30)
+	const more = 30
 	for _, n := range []int{8, more} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			c := sim.NewCluster(t, n)
 			c.ManyCandidates()
 			c.OneActive()

@@ -43,7 +43,6 @@ func TestDutyPartition(t *testing.T) {
 // TestDutyPartitionLeavesOneLink: after a partition, however long, the two active hosts still do not reach each other. The third one
 // passes on what they publish, so one of them releases the duty. The other one keeps it.
 func TestDutyPartitionLeavesOneLink(t *testing.T) {
-	needs.Long(t)
 	for _, lasts := range []time.Duration{4 * time.Second, 12 * time.Second, time.Minute} {
 		t.Run(lasts.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -69,7 +68,6 @@ func TestDutyPartitionLeavesOneLink(t *testing.T) {
 // TestDutyLinkDown: a host whose link was down does not take the duty, or take it back, when the link returns, although it
 // has the best priority. If all links were down, as when the switch restarts, nothing moves.
 func TestDutyLinkDown(t *testing.T) {
-	needs.Long(t)
 	for name, tt := range map[string]struct {
 		active int   // the host that is active before
 		down   []int // the hosts whose link goes down
@@ -112,7 +110,6 @@ func TestDutyLinkDown(t *testing.T) {
 // TestDutyVIPLinkDown: the hosts hear each other, but the link of the VIP is down on the active one. Another host takes over
 // and stays active. If a switch restarts, nothing moves.
 func TestDutyVIPLinkDown(t *testing.T) {
-	needs.Long(t)
 	for name, hosts := range map[string]int{"active": 1, "switch": 3} {
 		t.Run(name, func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -140,7 +137,6 @@ func TestDutyVIPLinkDown(t *testing.T) {
 // TestDutyLateNetwork: the network of a host works some time after its daemon has started, because DHCP or a switch port is
 // slow. The active node stays active, although that host has a better priority.
 func TestDutyLateNetwork(t *testing.T) {
-	needs.Long(t)
 	for _, late := range []time.Duration{2 * time.Second, 4 * time.Second, 9 * time.Second} {
 		t.Run(late.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -182,11 +178,10 @@ func TestDutyMastersMeetLate(t *testing.T) {
 // TestDutyPacketLoss: every tenth packet is lost, or the active node is silent for 2.5 s, as when its daemon is stopped. The
 // VIP does not move.
 func TestDutyPacketLoss(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
 		c.Net.SetLoss(0.1)
-		time.Sleep(needs.Size[time.Duration](10, 10, 30) * time.Minute)
+		time.Sleep(needs.Size[time.Duration](3, 3, 30) * time.Minute)
 		c.Net.SetLoss(0)
 		for range 20 {
 			time.Sleep(4430 * time.Millisecond) // not a multiple of the time between heartbeats
@@ -202,7 +197,6 @@ func TestDutyPacketLoss(t *testing.T) {
 // TestDutyOneWay: one node cannot hear another one, or is heard by nobody. One node has the VIP then, and
 // it keeps it when all hear each other again.
 func TestDutyOneWay(t *testing.T) {
-	needs.Long(t)
 	active, standby := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 	link := func(a, b netip.Addr) sim.Rule { return func(from, to netip.Addr) bool { return from == a && to == b } }
 	for _, x := range []struct {
@@ -235,7 +229,6 @@ func TestDutyOneWay(t *testing.T) {
 // TestDutyBlockedPort: the port of a switch passes nothing for a while after a host has started (spanning tree). The host with the best
 // priority does not take the duty from the one that serves. Even if it takes so long that the host acts alone, the other one stays.
 func TestDutyBlockedPort(t *testing.T) {
-	needs.Long(t)
 	for _, blocked := range []time.Duration{30 * time.Second, 3 * time.Minute} {
 		t.Run(blocked.String(), func(t *testing.T) {
 			oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
@@ -266,8 +259,7 @@ func TestDutyBlockedPort(t *testing.T) {
 // TestDutyBlockedPortOpens: the port opens for a host that acts alone. The host that served stays,
 // whichever of the two learns of the other first.
 func TestDutyBlockedPortOpens(t *testing.T) {
-	needs.Long(t)
-	for round := range needs.Size(6, 6, 40) {
+	for round := range needs.Size(2, 2, 40) {
 		t.Run(fmt.Sprint(round), func(t *testing.T) {
 			oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
 				master, serves := c.Hosts[0], c.Hosts[1]

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -91,10 +90,9 @@ func TestDutyIgnoreNeighbours(t *testing.T) {
 // TestDutyRestartWithVIP: the daemon of the active host is killed together with its service, and the kernel keeps the VIP. Then the daemon
 // starts again, at any time between two heartbeats. The next host takes over, never a worse one.
 func TestDutyRestartWithVIP(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		one, two := c.Hosts[0], c.Hosts[1]
-		for offset := range 30 {
+		for offset := range sweep(30) {
 			start := time.Now()
 			one.KillDaemon()
 			time.Sleep(4*time.Second + time.Duration(offset)*11*time.Millisecond)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -107,7 +106,6 @@ func choose[T any](yes bool, a, b T) T {
 // TestDutyFailedStandbys: on-activate fails on both standbys, so they take turns without hurry. When it is repaired on one of
 // them, that one takes over, although the first host is alive and its service is not.
 func TestDutyFailedStandbys(t *testing.T) {
-	needs.Long(t)
 	oneActiveWith(t, promotes, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Hosts[1].FailHooks(true)
 		c.Hosts[2].FailHooks(true)

@@ -4,11 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
 // TestLongOutageEnds: also when looks have become rare, the history has its end within seconds.
 func TestLongOutageEnds(t *testing.T) {
+	needs.OnlySoak(t)
 	withUnits(t, false, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		reloadClientCheck(t, c, goodCheck)
 		time.Sleep(10 * time.Second)

@@ -6,11 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -185,8 +183,7 @@ func TestExclusiveArbiterReturns(t *testing.T) {
 // TestAllVotersReplacedAtOnce: an operator writes three other voters into all files, and has restarted half of the hosts
 // when a partition begins. The new voters start no second arbiter before most of the old ones have stopped.
 func TestAllVotersReplacedAtOnce(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 6)
 		c.OneActive()
 		c.Exclusive()

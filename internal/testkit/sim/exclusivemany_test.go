@@ -56,9 +56,8 @@ var phases = []phase{
 // TestExclusiveTraffic counts the packets of three hosts with few and with many exclusive aliases. An idle cluster sends as many for
 // both, and so does one whose voters are silent. What has to be written shares packets, and slow voters do not get more.
 func TestExclusiveTraffic(t *testing.T) {
-	needs.Long(t)
-	const few = 5
-	many := needs.Size(200, 200, 500)
+	needs.OnlySoak(t)
+	const few, many = 5, 500
 	base, rates := traffic(t, few), traffic(t, many)
 	for i, p := range phases[:min(len(base), len(rates))] {
 		t.Logf("%s: %.0f packets a second with %d aliases, %.0f with %d", p.name, base[i], few, rates[i], many)
@@ -70,7 +69,7 @@ func TestExclusiveTraffic(t *testing.T) {
 
 // traffic returns the packets in a second of each phase.
 func traffic(t *testing.T, aliases int) (rates []float64) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := newLeased(t, aliases)
 		defer c.Stop()
 		c.move(c.Hosts[0], 10*time.Second)

@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -17,7 +16,7 @@ import (
 // TestFirstStart: all hosts start for the first time. Only the master becomes active and runs a hook,
 // which puts the address in place.
 func TestFirstStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		defer c.Stop()
 		for _, h := range c.Hosts {
@@ -34,7 +33,7 @@ func TestFirstStart(t *testing.T) {
 // TestFirstStartOfTwoMasters: two hosts are configured as master of one address. Only one becomes active.
 // The other takes over when the first stops.
 func TestFirstStartOfTwoMasters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		for _, h := range c.Hosts {
@@ -56,7 +55,7 @@ func TestFirstStartOfTwoMasters(t *testing.T) {
 // TestFirstStartAsBefore: with init-status: active, the master runs no hook, because it expects the
 // address to be in place. Older versions did so by default.
 func TestFirstStartAsBefore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		c.Hosts[0].Edit(func(cfg *config.Config) { cfg.ActivityChecks[0].Rule.Init = catalog.DutyActive })
@@ -71,7 +70,7 @@ func TestFirstStartAsBefore(t *testing.T) {
 // TestRebootOfAll: all hosts lose power, and the address is gone. After the start, one hook brings it
 // back.
 func TestRebootOfAll(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		defer c.Stop()
 		c.Start()
@@ -98,7 +97,7 @@ func TestHookFailsInTheOlderForm(t *testing.T) {
 		}
 		posts <- string(body)
 	}))
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		c.Hosts[0].Edit(func(cfg *config.Config) {

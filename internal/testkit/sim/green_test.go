@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -106,7 +105,7 @@ func TestVerifyNeverSucceeds(t *testing.T) {
 
 // TestRoundActivateFails: with activity-check, a host whose on-activate has failed stays active.
 func TestRoundActivateFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.Start()
 		defer c.Stop()
@@ -142,7 +141,7 @@ func TestRoundActivateFails(t *testing.T) {
 // TestFirstHostAfterPowerFailure: a host without services knows none before another host has answered.
 // It must not conclude that all is well.
 func TestFirstHostAfterPowerFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, services := fleet(t, 4, 1)
 		c.Start()
 		defer c.Stop()
@@ -163,7 +162,7 @@ func TestFirstHostAfterPowerFailure(t *testing.T) {
 
 // TestOutageOlderThanDaemons: all hosts boot, and the service does not start. The journals have the beginning of the outage.
 func TestOutageOlderThanDaemons(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, services := fleet(t, 3, 1)
 		c.Start()
 		defer c.Stop()

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -68,7 +67,7 @@ func (c found) reaches(beside *sim.Host, want ...*sim.Host) func() string {
 
 // tell runs a story on hosts of which the first one is active.
 func (f finding) tell(t *testing.T, hosts int, story func(t *testing.T, c found)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := found{sim.NewCluster(t, hosts), f}
 		c.OneActive()
 		f.set(c.Cluster)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -99,7 +98,7 @@ func firstFindingAndOthers(t *testing.T, h *sim.Host) (first, others string) {
 
 // TestLostHostOfAnAddedService: a host that gets a service by a reload knows who had it, if that one is lost with its journal.
 func TestLostHostOfAnAddedService(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		c.OneActive()

@@ -4,10 +4,10 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/report/control"
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -15,7 +15,7 @@ import (
 
 // The two hosts without the service are cut off, and one of them is asked.
 func TestOnlyBystandersAreCutOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, pairInRooms, false, 1)
 		defer n.Stop()
 		isBystander := func(a netip.Addr) bool { return a == n.Hosts[2].Addr || a == n.Hosts[3].Addr }
@@ -54,7 +54,7 @@ func TestShutdownAfterMove(t *testing.T) {
 
 // Only the single tester knows that clients have failed before the power did.
 func TestDegradedPairLosesActiveHost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, pair, true, 1)
 		defer n.Stop()
 		n.inject(serviceFreeze, n.Hosts[1])
@@ -68,8 +68,9 @@ func TestDegradedPairLosesActiveHost(t *testing.T) {
 
 // A firewall has refused clients since before the standbys came back. Their first tests do not date that.
 func TestFaultIsOlderThanItsTesters(t *testing.T) {
+	needs.OnlySoak(t)
 	for _, size := range []layout{pair, trio} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			n := newNight(t, plainSetup, size, true, 1)
 			defer n.Stop()
 			for _, standby := range n.Hosts[1:] {
@@ -91,8 +92,9 @@ func TestFaultIsOlderThanItsTesters(t *testing.T) {
 
 // The only host that can be tested returns with its firewall. That continues the outage.
 func TestFirewallAfterOutage(t *testing.T) {
+	needs.OnlySoak(t)
 	for phase := time.Duration(0); phase < time.Second; phase += 100 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			n := newNight(t, hooksSetup, pair, true, 1)
 			defer n.Stop()
 			freeze := n.inject(serviceFreeze, n.Hosts[0])

@@ -5,10 +5,10 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -29,7 +29,7 @@ func TestCutInPair(t *testing.T) {
 		"the active one beside a third":   {pairAndThird, 0, 25 * time.Second, "1 outage"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				n := newNight(t, plainSetup, c.layout, true, 1)
 				defer n.Stop()
 				cut := n.inject(switchFault, n.Hosts[c.cutOff])
@@ -46,7 +46,7 @@ func TestCutInPair(t *testing.T) {
 func TestSplitInHalves(t *testing.T) {
 	for _, setup := range []nightSetup{plainSetup, exclusiveSetup} {
 		for room := range 2 {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				n := newNight(t, setup, quartet, true, 1)
 				defer n.Stop()
 				cut := n.inject(uplinkLoss, n.Hosts[room])
@@ -61,6 +61,7 @@ func TestSplitInHalves(t *testing.T) {
 
 // A firewall drops all that comes to the active host, and its own check, too. Others can learn only the first.
 func TestDeafHostFailsItsCheck(t *testing.T) {
+	needs.OnlySoak(t)
 	tellNight(t, plainSetup, func(n *night, active *sim.Host) {
 		n.Net.Block(func(from, to netip.Addr) bool { return to == active.Addr })
 		time.Sleep(5 * time.Second)
@@ -74,10 +75,11 @@ func TestDeafHostFailsItsCheck(t *testing.T) {
 
 // The operator asks on a standby that is cut off, or that can only receive. No client has noticed anything.
 func TestHistoryOnCutOffStandby(t *testing.T) {
+	needs.OnlySoak(t)
 	for _, size := range []layout{pairAndThird, quartet} {
 		for _, mute := range []time.Duration{0, 15 * time.Second} {
 			t.Run(fmt.Sprint(size, mute), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				bubble(t, func(t *testing.T) {
 					n := newNight(t, plainSetup, size, true, 1)
 					defer n.Stop()
 					standby := n.Hosts[1]
@@ -96,7 +98,8 @@ func TestHistoryOnCutOffStandby(t *testing.T) {
 
 // Another host has served during a split. When the broken one gets its clients back, its outage is not all that old.
 func TestOutageReturnsAfterSplit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	needs.OnlySoak(t)
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, quartet, true, 1)
 		defer n.Stop()
 		n.inject(badRelease, n.Hosts[0])
@@ -110,7 +113,8 @@ func TestOutageReturnsAfterSplit(t *testing.T) {
 
 // The same, but the broken host never sees the other one serve: only the number of its takeover tells of that.
 func TestOutageReturnsAfterUnseenRival(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	needs.OnlySoak(t)
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, quartet, true, 1)
 		defer n.Stop()
 		n.inject(badRelease, n.Hosts[0])
@@ -129,8 +133,9 @@ func TestOutageReturnsAfterUnseenRival(t *testing.T) {
 
 // A host without its cable has had an outage all the time. The next host has served for some seconds of it.
 func TestShortServiceEndsOutageOfCutOffHost(t *testing.T) {
+	needs.OnlySoak(t)
 	for untilCrash := 8 * time.Second; untilCrash < 9*time.Second; untilCrash += 250 * time.Millisecond {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			n := newNight(t, unitsSetup, pairAndThird, true, 1)
 			defer n.Stop()
 			cut := n.inject(cableLoss, n.Hosts[0])
@@ -146,8 +151,9 @@ func TestShortServiceEndsOutageOfCutOffHost(t *testing.T) {
 
 // The former host is back from a cut, and gets the service again. A host that has not met it yet calls nothing down.
 func TestBystanderMeetsReturningHostLate(t *testing.T) {
+	needs.OnlySoak(t)
 	for seed := range uint64(3) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			n := newNight(t, plainSetup, pairInRooms, false, seed)
 			defer n.Stop()
 			cut := n.inject(switchFault, n.Hosts[0])
@@ -167,7 +173,8 @@ func TestBystanderMeetsReturningHostLate(t *testing.T) {
 
 // A host reboots, and wins the service back at a cut much later. That says nothing about the first outage.
 func TestLaterCutChangesNoOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	needs.OnlySoak(t)
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, pair, true, 1)
 		defer n.Stop()
 		off := n.inject(powerLoss, n.Hosts[0])
@@ -196,7 +203,7 @@ func TestOnlyDeafHostIsDown(t *testing.T) {
 		"a short firewall":  {gossipBlock, false, 2200 * time.Millisecond, []string{"!was down"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				n := newNight(t, plainSetup, trio, false, 1)
 				defer n.Stop()
 				if c.isFrozen {

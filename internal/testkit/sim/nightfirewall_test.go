@@ -3,7 +3,6 @@ package sim_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -19,7 +18,7 @@ func TestBootBehindFirewall(t *testing.T) {
 		size  layout
 	}{{plainSetup, pair}, {plainSetup, trio}, {exclusiveSetup, trio}} {
 		t.Run(fmt.Sprint(c.setup.name, c.size), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				n := newNight(t, c.setup, c.size, true, 1)
 				defer n.Stop()
 				standby := n.Hosts[1]
@@ -44,7 +43,7 @@ func TestBootBehindFirewall(t *testing.T) {
 
 // The active host has such a firewall, and the operator restarts both others. That they hear each other proves nothing about it.
 func TestRestartsBesideFirewall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, trio, true, 1)
 		defer n.Stop()
 		n.inject(gossipBlock, n.Hosts[0])

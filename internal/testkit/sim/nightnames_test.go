@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -63,7 +63,7 @@ var silences = []trouble{powerLoss, cableLoss, switchFault, uplinkLoss}
 
 // nightOfName runs a story of such a name.
 func nightOfName(t *testing.T, size layout, story func(n *night)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, nameSetup, size, false, 1)
 		defer n.Stop()
 		story(n)
@@ -164,6 +164,7 @@ func TestCutOffHostOfNameMissesRecovery(t *testing.T) {
 
 // One host dies, and the other one serves until its check fails. That check has begun the outage.
 func TestNameFailsLongAfterLoss(t *testing.T) {
+	needs.OnlySoak(t)
 	nightOfName(t, pairAndThird, func(n *night) {
 		off := n.inject(powerLoss, n.Hosts[0])
 		n.watch(25 * time.Second)

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/report/journal"
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -37,7 +37,7 @@ func (n *night) judgeAlarm(h *sim.Host) {
 
 // The active host is cut off, and asked before gossip finds the voter dead of which it has no heartbeats.
 func TestCutOffHostMissesVoter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, exclusiveSetup, pairAndThird, false, 1)
 		defer n.Stop()
 		n.inject(switchFault, n.Hosts[0])
@@ -77,7 +77,7 @@ func TestHostIsLeftWithOldKey(t *testing.T) {
 	for _, setup := range []nightSetup{plainSetup, exclusiveSetup} {
 		for _, size := range []layout{trio, pairAndThird} {
 			t.Run(fmt.Sprint(setup.name, size), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				bubble(t, func(t *testing.T) {
 					n := newNight(t, setup, size, false, 1)
 					defer n.Stop()
 					changed, left := n.Hosts[:2], n.Hosts[2]
@@ -106,7 +106,8 @@ func TestHostIsLeftWithOldKey(t *testing.T) {
 
 // A host is cut off in the middle of an outage. It has seen the beginning, and its history keeps that.
 func TestOutageBeforeIsolationStays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	needs.OnlySoak(t)
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, trio, false, 1)
 		defer n.Stop()
 		n.deploy(serviceCrash)
@@ -125,7 +126,8 @@ func TestOutageBeforeIsolationStays(t *testing.T) {
 
 // Long after the loss of the active host, one missed reply of a third host is no sign of isolation.
 func TestMissedReplyKeepsOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	needs.OnlySoak(t)
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, pairAndThird, false, 1)
 		defer n.Stop()
 		n.inject(serviceCrash, n.Hosts[1])

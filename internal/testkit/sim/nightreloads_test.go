@@ -3,7 +3,6 @@ package sim_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -31,7 +30,7 @@ func TestFailingCheckIsRemoved(t *testing.T) {
 		for removed, edit := range edits {
 			for how, apply := range map[string]func(*night, *sim.Host){"reload": (*night).reload, "restart": (*night).restart} {
 				t.Run(fmt.Sprintf("%s/%s/%s", setup.name, removed, how), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) {
+					bubble(t, func(t *testing.T) {
 						n := newNight(t, setup, pair, false, 1)
 						defer n.Stop()
 						n.deploy(serviceCrash)
@@ -62,7 +61,7 @@ func TestRestoredCheckFails(t *testing.T) {
 	for _, setup := range []nightSetup{plainSetup, nameSetup} {
 		for _, recovers := range []bool{false, true} {
 			t.Run(fmt.Sprint(setup.name, recovers), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				bubble(t, func(t *testing.T) {
 					n := newNight(t, setup, pair, false, 1)
 					defer n.Stop()
 					h, checks := n.Hosts[0], n.Hosts[0].File().HealthChecks

@@ -49,8 +49,10 @@ type figure struct {
 	isSum bool
 }
 
+func (t *tally) outages() int { return t.grades[right] + t.grades[hedged] + t.grades[green] }
+
 func (t *tally) figures() []figure {
-	outages := t.grades[right] + t.grades[hedged] + t.grades[green]
+	outages := t.outages()
 	ofOutages := func(n int) rate.Count { return rate.Count{Wrong: n, Trials: outages} }
 	triggers := rate.Count{Wrong: t.grades[triggerMissed], Trials: t.grades[triggerMissed] + t.grades[triggerNamed]}
 	missedTriggers := 0.12
@@ -110,13 +112,22 @@ func (s *score) add(n *night) {
 	}
 }
 
+// misses reports whether a rate is above its limit, and the nights are enough to be sure of that.
+func (s *score) misses(f figure) bool {
+	isSure := s.statuses.Trials >= manyNights || !f.isSum && f.SurelyExceeds(f.limit)
+	return f.Share() > f.limit && isSure
+}
+
 // judge prints the rates, and fails the test for each one that is too high.
 func (s *score) judge(t *testing.T) {
 	with, without := s.allLogs.figures(), s.logsMissing.figures()
 	cell := func(f figure) string {
 		mark := ""
-		if f.Share() > f.limit {
+		switch {
+		case s.misses(f):
 			mark = "MISSED"
+		case f.Share() > f.limit:
+			mark = "unsure"
 		}
 		return fmt.Sprintf("%7s %7s %-6s %16v", f.format(f.Share()), f.format(f.limit), mark, f.Count)
 	}
@@ -126,7 +137,7 @@ func (s *score) judge(t *testing.T) {
 	}
 	fmt.Printf("nights with a wrong status: %v\n", s.statuses)
 	for _, f := range slices.Concat(with, without) {
-		if f.Share() > f.limit && (s.statuses.Trials >= manyNights || !f.isSum && f.SurelyExceeds(f.limit)) {
+		if s.misses(f) {
 			t.Errorf("%s: %s, and the limit is %s; -show prints the cases", f.name, f.format(f.Share()), f.format(f.limit))
 		}
 	}

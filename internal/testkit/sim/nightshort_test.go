@@ -3,19 +3,19 @@ package sim_test
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/core/availability"
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
 // An outage of just over 2 s is in the history, wherever it falls between the tests, and even if a tester is lost as it begins.
 func TestShortestOutageIsRecorded(t *testing.T) {
+	needs.OnlySoak(t)
 	for name, losesTester := range map[string]bool{"with all testers": false, "beside a lost tester": true} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				n := newNight(t, plainSetup, trio, true, 1)
 				defer n.Stop()
 				for range 30 {

@@ -4,17 +4,14 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/report/why"
-	"murakumo/internal/testkit/needs"
 )
 
 // One fault hits the active host of a sound cluster. The history has the outage and its cause, while the fault lasts and afterwards.
 // Rates excuse nothing here.
 func TestSingleFault(t *testing.T) {
-	needs.Long(t)
 	for _, setup := range []nightSetup{plainSetup, exclusiveSetup, hooksSetup, unitsSetup, databaseSetup} {
 		for _, trouble := range slices.Concat(setup.troubles[:1], []trouble{powerLoss, cableLoss, switchFault, portRefuses}) {
 			singleFault(t, setup, trio, trouble, 0, (*night).wantGoodGrades)
@@ -27,7 +24,6 @@ func TestSingleFault(t *testing.T) {
 
 // One fault hits a standby. No client notices it, so the history has no outage.
 func TestSingleFaultOfStandby(t *testing.T) {
-	needs.Long(t)
 	for _, size := range []layout{pair, trio} {
 		for _, trouble := range []trouble{serviceCrash, powerLoss, cableLoss, switchFault} {
 			singleFault(t, plainSetup, size, trouble, 1, func(n *night) {
@@ -44,8 +40,7 @@ func TestSingleFaultOfStandby(t *testing.T) {
 // singleFault judges a night during the fault of a host, and after it. The first host is active.
 func singleFault(t *testing.T, setup nightSetup, size layout, trouble trouble, host int, judge func(*night)) {
 	t.Run(fmt.Sprint(setup.name, size.hosts, "/", trouble), func(t *testing.T) {
-		t.Parallel()
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			n := newNight(t, setup, size, trouble == portRefuses, 1)
 			defer n.Stop()
 			fault := n.inject(trouble, n.Hosts[host])

@@ -3,7 +3,6 @@ package sim_test
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -15,7 +14,7 @@ import (
 
 // tellNight runs a story about a service with a client check. It begins just after a sign of life in the first host's journal.
 func tellNight(t *testing.T, setup nightSetup, story func(n *night, active *sim.Host)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, setup, trio, true, 1)
 		defer n.Stop()
 		started := n.Hosts[0].Journal()[0].Time
@@ -131,7 +130,7 @@ func TestOutageHasFailedVerify(t *testing.T) {
 
 // The active host has just lost its power. Its last heartbeat is recent, and proves nothing.
 func TestDeadHostIsNotHeard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, pair, false, 1)
 		defer n.Stop()
 		n.inject(powerLoss, n.Hosts[0])

@@ -3,7 +3,6 @@ package sim_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/testkit/sim"
@@ -38,7 +37,7 @@ func TestLastVoterSaysWhatToDo(t *testing.T) {
 
 // The second voter has just lost its power, and is not missed yet.
 func TestLostQuorumIsNamedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, exclusiveSetup, pairAndThird, false, 1)
 		defer n.Stop()
 		n.inject(serviceFreeze, n.Hosts[1])

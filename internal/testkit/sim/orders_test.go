@@ -12,7 +12,6 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/report/control"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -34,7 +33,6 @@ func order(t *testing.T, h *sim.Host, o control.Order) string {
 
 // TestDrain: a host gives up its duty without an outage and takes none, also after a restart, until the time is over.
 func TestDrain(t *testing.T) {
-	needs.Long(t)
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		h, start := c.Hosts[0], time.Now()
 		o := control.Order{Action: "drain", Seconds: 600, Reason: "kernel update", DryRun: true}

@@ -27,8 +27,8 @@ import (
 // host are as long as the service was out in fact, and each reason is a fault that was injected. `go test -run TestOutages -runs 1000`
 // runs more clusters.
 func TestOutages(t *testing.T) {
-	needs.Long(t)
-	countedStories(t, needs.Size(3, 3, 30), rate.OutageStories, func(t *testing.T, seed uint64) bool {
+	needs.OnlySoak(t)
+	countedStories(t, 30, rate.OutageStories, func(t *testing.T, seed uint64) bool {
 		o := newOutages(t, form(seed%3), seed)
 		defer o.Stop()
 		for range 3 + o.random.IntN(6) {
@@ -57,7 +57,7 @@ func (f form) String() string { return [...]string{"vip", "exclusive", "activity
 
 // TestStopWithHookIsAnOutage: the time in which a stopping daemon runs on-inactivate counts, also with its own journal.
 func TestStopWithHookIsAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		const withHooks = 2
 		o := newOutages(t, withLease, withHooks)
 		defer o.Stop()

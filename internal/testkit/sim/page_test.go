@@ -17,9 +17,9 @@ import (
 // A cluster with more hosts than are asked at once is known to be well. After the first look, its
 // hosts send only the new entries of their journals, and the chronicle is what whole journals give.
 func TestPageOfManyHosts(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
-		c := sim.NewCluster(t, needs.Size(36, 36, 100))
+	needs.OnlySoak(t)
+	bubble(t, func(t *testing.T) {
+		c := sim.NewCluster(t, 100)
 		c.Start()
 		defer c.Stop()
 		active, standby, viewer := c.Hosts[0], c.Hosts[1], c.Hosts[len(c.Hosts)-1]

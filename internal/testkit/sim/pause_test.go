@@ -4,19 +4,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/report/control"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
 // TestPauseOfDatabase: each host stores its pause. It needs all hosts to begin, and none to end. The hosts have no data, so no server is needed.
 func TestPauseOfDatabase(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		defer c.Stop()
 		c.OneActive()

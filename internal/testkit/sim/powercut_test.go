@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -69,9 +68,8 @@ func (s sharedService) isActiveOnce(c *sim.Cluster) string {
 // late or get lost, and daemons stand still. Nobody acts alone, each service starts on one host only, and no log has a line
 // that is not true.
 func TestPowerReturns(t *testing.T) {
-	needs.Long(t)
 	size, services := cmp.Or(*fleetSize, needs.Size(20, 20, 36)), needs.Size(3, 3, 6)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, all := fleet(t, size, services)
 		defer c.Stop()
 		for _, s := range all {

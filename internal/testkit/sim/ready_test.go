@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -34,7 +33,7 @@ func awaitReady(t *testing.T, h *sim.Host, limit time.Duration) string {
 // TestRollingReboot: each server starts late. When a host is ready, the drain of the next one passes.
 func TestRollingReboot(t *testing.T) {
 	for _, setup := range []nightSetup{plainSetup, exclusiveSetup, unitsSetup, nameSetup} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			n := newNight(t, setup, trio, false, 1)
 			defer n.Stop()
 			for _, h := range n.Hosts {
@@ -116,7 +115,7 @@ func TestGatesAskListeners(t *testing.T) {
 			h.Edit(func(cfg *config.Config) { cfg.Aliases, cfg.HealthChecks, cfg.ActivityChecks = nil, nil, nil })
 		}
 	}
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		withListener(c)
 		c.Start()

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -154,7 +153,7 @@ func TestPlannedWork(t *testing.T) {
 
 // TestEqualFaultsAreOneLine: that holds also for more problems than a host sends one by one.
 func TestEqualFaultsAreOneLine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		for _, h := range c.Hosts {

@@ -5,12 +5,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/report/control"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -26,7 +24,7 @@ func loseVoter(t *testing.T, h *sim.Host) {
 // TestRecoverArbiterWhileActive: the active host hears all candidates, so it has no reason to write. Its lease is in the new arbiter
 // all the same, with what it stores there.
 func TestRecoverArbiterWhileActive(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		c.OneActive()
 		c.Exclusive()
@@ -63,8 +61,7 @@ func TestRecoverArbiterWhileActive(t *testing.T) {
 // TestRecoverWithOtherVoters: two of three voters are cut off, and work. Where they are missing, an operator writes two other hosts into
 // the files, and recovers the arbiter with them. That needs a word about the two that nobody hears.
 func TestRecoverWithOtherVoters(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 5)
 		c.OneActive()
 		c.Exclusive()

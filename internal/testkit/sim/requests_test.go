@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -26,7 +25,7 @@ import (
 
 // TestRequestDeclarations: each request has a handler, and no Go name decides what travels.
 func TestRequestDeclarations(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 1)
 		c.Start()
 		defer c.Stop()
@@ -82,7 +81,7 @@ var timeOfDay = regexp.MustCompile(`\d{4}-\d\d-\d\dT[^"]+`)
 // bytes of the replies.
 func TestRequestReplies(t *testing.T) {
 	golden.Files(t, "testdata/requests/replies.txt", func(t *testing.T, story string) (played string) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble(t, func(t *testing.T) {
 			c := sim.NewCluster(t, 3)
 			defer c.Stop()
 			c.OneActive()
@@ -115,7 +114,7 @@ func TestRequestReplies(t *testing.T) {
 
 // The journal of a host shows on which other host the operator gave an order.
 func TestJournalHasSenderOfOrder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		c.OneActive()
 		c.Start()
@@ -136,7 +135,7 @@ func TestJournalHasSenderOfOrder(t *testing.T) {
 // The report of an address conflict is about the address that it names. NAT or a replay can give its
 // packet another source.
 func TestAddressConflictIgnoresSender(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.Start()
 		defer c.Stop()

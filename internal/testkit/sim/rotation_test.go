@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -53,7 +51,7 @@ func watch(c *sim.Cluster) (stop func() string) {
 
 // three runs f on three hosts whose master is active.
 func three(t *testing.T, f func(t *testing.T, c *sim.Cluster)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		c.Start()
 		defer c.Stop()
@@ -107,7 +105,6 @@ func TestKeyRotation(t *testing.T) {
 // TestKeyRotationMissed: a host without the new key is alone, and its log says why. It returns as soon as it has the
 // key.
 func TestKeyRotationMissed(t *testing.T) {
-	needs.Long(t)
 	three(t, func(t *testing.T, c *sim.Cluster) {
 		missed := c.Hosts[2]
 		for _, keys := range [][]string{{oldKey, newKey}, {newKey, oldKey}, {newKey}} {
@@ -148,7 +145,6 @@ func TestKeyRotationMissed(t *testing.T) {
 // TestWrongKeyAfterReload: one host has another key than the others. As a standby it does not take over, although it
 // hears no other host. The active host releases the duty, because another one takes over.
 func TestWrongKeyAfterReload(t *testing.T) {
-	needs.Long(t)
 	for name, tt := range map[string]struct {
 		changed       []int
 		wrong, end    int
@@ -185,7 +181,7 @@ func TestWrongKeyAfterReload(t *testing.T) {
 // TestNameOnHostWithWrongKey: a host that is not in the cluster gets no clients, although its check passes. If the other
 // host fails too, the history has that outage.
 func TestNameOnHostWithWrongKey(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		defer c.Stop()
 		for _, h := range c.Hosts {

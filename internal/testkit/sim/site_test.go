@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/core/roster"
@@ -13,7 +12,7 @@ import (
 
 // The site of a host is known while it is dead, and after a restart during which no table has its records.
 func TestSitesAreRemembered(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		sites := []string{"fra", "ams", ""}
 		c := sim.NewCluster(t, 3).WithSites(30*time.Millisecond, sites...)
 		defer c.Stop()
@@ -64,7 +63,7 @@ func TestIfSiteGoes(t *testing.T) {
 		{"two sites", []string{"fra", "fra", "ams"}, "without it, mysql-server would have no quorum.", "fra 2 of 2 alive mysql-server (no quorum) ", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				c := newDatabaseStory(t, sim.NewCluster(t, 3).WithSites(30*time.Millisecond, tt.sites...))
 				defer c.end()
 				c.setUp()

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -20,7 +19,7 @@ import (
 
 func inSites(t *testing.T, sites []string, edit func(*config.Config), story func(t *testing.T, c *sim.Cluster)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, len(sites)).WithSites(30*time.Millisecond, sites...)
 		if len(sites) > 4 {
 			c.ManyCandidates()

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -14,6 +13,7 @@ import (
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/report/why"
+	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -138,7 +138,7 @@ func TestFirstStartIsNoOutage(t *testing.T) {
 
 // TestNeverServed: no host has ever had the service, so none has served it last.
 func TestNeverServed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		c.OneActive()
@@ -184,7 +184,7 @@ func TestIsolatedHostDoesNotKnow(t *testing.T) {
 // TestMeetingOthersIsNoOutage: a host that was active alone would give way to a rival for a while
 // after it has met other hosts. It serves clients meanwhile.
 func TestMeetingOthersIsNoOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		c.OneActive()
 		defer c.Stop()
@@ -222,7 +222,7 @@ func TestRemovedFromLastHost(t *testing.T) {
 		"restart":         {apply: restart},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				c := sim.NewCluster(t, 2)
 				defer c.Stop()
 				publish := func(is bool) {
@@ -273,7 +273,8 @@ func plainDuty(name string) config.Duty {
 
 // TestManyServicesDown: 200 services that are down together are one outage, and a few entries of the journal.
 func TestManyServicesDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	needs.OnlySoak(t)
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		for _, h := range c.Hosts {
@@ -311,7 +312,7 @@ func TestManyServicesDown(t *testing.T) {
 
 // TestNameOfDrainedHost: a name is down if one of its hosts is drained and the other one fails, and the history has both reasons.
 func TestNameOfDrainedHost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		defer c.Stop()
 		for _, h := range c.Hosts {
@@ -368,7 +369,7 @@ func TestNameLosesItsHosts(t *testing.T) {
 		"the last one stops": {dies, func(c *sim.Cluster) { c.Hosts[0].Shutdown() }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				c := sim.NewCluster(t, 3)
 				defer c.Stop()
 				for _, h := range c.Hosts {

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -29,7 +28,7 @@ func withStaticName(c *sim.Cluster, address func(host int) string) {
 
 // TestStaticNameKeepsAnAddress: clients get the address of another host. That is no outage.
 func TestStaticNameKeepsAnAddress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, _ := fleet(t, 3, 0)
 		withStaticName(c, func(host int) string { return fmt.Sprintf("10.0.9.%d", host+1) })
 		c.Start()
@@ -47,7 +46,7 @@ func TestStaticNameKeepsAnAddress(t *testing.T) {
 
 // TestStaticNameWithoutItsJournal: the hosts whose checks pass do not call a name up that DNS lacks.
 func TestStaticNameWithoutItsJournal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, _ := fleet(t, 3, 0)
 		withStaticName(c, func(int) string { return "10.0.9.9" })
 		c.Start()
@@ -66,7 +65,7 @@ func TestStaticNameWithoutItsJournal(t *testing.T) {
 
 // TestStaticNameIsDown: the check of a static name fails on one host, so no host returns its address.
 func TestStaticNameIsDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, _ := fleet(t, 3, 0)
 		withStaticName(c, func(int) string { return "10.0.9.9" })
 		c.Start()
@@ -96,7 +95,7 @@ func TestStaticNameIsDown(t *testing.T) {
 
 // TestStaticNameLosesItsLine: a name that keeps its check and has lost its last line is down. Without the check, it was removed.
 func TestStaticNameLosesItsLine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, _ := fleet(t, 2, 0)
 		withStaticName(c, func(int) string { return "10.0.9.9" })
 		c.Start()
@@ -149,7 +148,7 @@ func TestStaticNameLosesItsLine(t *testing.T) {
 
 // TestWildcardReplacesCheckedName: a name whose line is removed is not down while a wildcard answers for it.
 func TestWildcardReplacesCheckedName(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, _ := fleet(t, 2, 0)
 		withStaticName(c, func(int) string { return "10.0.9.9" })
 		address := netip.MustParseAddr("10.0.9.9")
@@ -179,7 +178,7 @@ func TestWildcardReplacesCheckedName(t *testing.T) {
 
 // TestStaticAddressJoinsService: an address that a line adds to a service of other hosts is named, unless a check covers it.
 func TestStaticAddressJoinsService(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, _ := fleet(t, 3, 0)
 		for _, h := range c.Hosts[1:] {
 			h.Edit(func(cfg *config.Config) {
@@ -225,7 +224,7 @@ func TestStaticAddressJoinsService(t *testing.T) {
 func TestHeadlineAfterRareChecks(t *testing.T) {
 	for _, kind := range []string{"static name", "service"} {
 		t.Run(kind, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				c, _ := fleet(t, 3, map[string]int{"service": 1}[kind])
 				if kind == "static name" {
 					withStaticName(c, func(int) string { return "10.0.9.9" })

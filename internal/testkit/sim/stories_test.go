@@ -28,7 +28,7 @@ func story(t *testing.T, f func(c *sim.Cluster) (end *sim.Host)) {
 
 func storyOf(t *testing.T, size int, f func(c *sim.Cluster) (end *sim.Host)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, size)
 		c.Start()
 		defer c.Stop()
@@ -65,7 +65,6 @@ func TestServiceFails(t *testing.T) {
 // TestSlowDisk: a failing disk is a common reason why a service fails. Even if each write takes 40 s on
 // every host, the duty moves as fast as with good disks.
 func TestSlowDisk(t *testing.T) {
-	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		master, secondary := c.Hosts[0], c.Hosts[1]
 		for _, h := range c.Hosts {
@@ -104,7 +103,6 @@ func TestCrash(t *testing.T) {
 // TestBothDown: the master crashes, then the secondary that took over. When both return, the master runs its hook
 // first.
 func TestBothDown(t *testing.T) {
-	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		master, secondary := c.Hosts[0], c.Hosts[1]
 		master.Kill()
@@ -176,7 +174,6 @@ func TestRestartWithLostState(t *testing.T) {
 // TestPartition: the master is on one side of a partition, the other candidates are on the other side. Then the
 // partition heals.
 func TestPartition(t *testing.T) {
-	needs.Long(t)
 	for _, d := range []time.Duration{15 * time.Second, 5 * time.Minute} {
 		t.Run(d.String(), func(t *testing.T) {
 			story(t, func(c *sim.Cluster) *sim.Host {
@@ -219,7 +216,6 @@ func TestLargeCluster(t *testing.T) {
 
 // TestDeaf: the master receives nothing for a while. Its own packets arrive.
 func TestDeaf(t *testing.T) {
-	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		heal := c.Net.Cut(sim.Deaf(c.Hosts[0].Addr))
 		time.Sleep(40 * time.Second)
@@ -231,7 +227,6 @@ func TestDeaf(t *testing.T) {
 
 // TestDeletedDuringPartition: records that were deleted during a partition do not come back from the other side.
 func TestDeletedDuringPartition(t *testing.T) {
-	needs.Long(t)
 	story(t, func(c *sim.Cluster) *sim.Host {
 		near := c.Hosts[0]
 		add(t, near, "kept")

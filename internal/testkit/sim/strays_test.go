@@ -13,7 +13,6 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -39,8 +38,7 @@ func leadsTo(c *sim.Cluster, name string, want netip.Addr) string {
 // TestOrdinaryNameBesideVIP: one line in the file of another host, a better master without any hook, names the alias of
 // the virtual IP. Clients get to the VIP all the same, also after the active host has died, and the duty can be moved.
 func TestOrdinaryNameBesideVIP(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		c.OneActive()
 		stray := c.Hosts[0] // the lowest address and the best priority
@@ -85,8 +83,7 @@ func TestOrdinaryNameBesideVIP(t *testing.T) {
 // TestReplacedHostReturns: a machine was replaced by one with the same name. When the old one returns, clients of the name
 // still get only to the new one.
 func TestReplacedHostReturns(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		c.OneActive()
 		old, replacement := c.Hosts[2], c.Hosts[3]
@@ -110,7 +107,7 @@ func TestReplacedHostReturns(t *testing.T) {
 
 // TestHostGetsNewAddress: its former address is a dead host with the same name. The advice removes that one, and not the living one.
 func TestHostGetsNewAddress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		c.OneActive()
 		before, after, other := c.Hosts[2], c.Hosts[3], c.Hosts[0]
@@ -154,7 +151,7 @@ func TestHostGetsNewAddress(t *testing.T) {
 
 // TestDrainedHostGetsNewAddress: after planned work, nobody is told to start or undrain the host at its former address.
 func TestDrainedHostGetsNewAddress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		c.OneActive()
 		before, after := c.Hosts[2], c.Hosts[3]
@@ -179,8 +176,7 @@ func TestDrainedHostGetsNewAddress(t *testing.T) {
 
 // TestOrdinaryNameBesideActivityCheck: the same with the older form, in which a better priority without a hook is allowed.
 func TestOrdinaryNameBesideActivityCheck(t *testing.T) {
-	needs.Long(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 4)
 		stray := c.Hosts[3]
 		stray.Edit(func(cfg *config.Config) {
@@ -211,7 +207,7 @@ func TestHostTakesNameOfService(t *testing.T) {
 			cfg.Aliases = []config.Alias{{Name: name, TTL: 60, Weight: 100, Priority: catalog.Master}}
 		}
 	}
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c, _ := fleet(t, 4, 0)
 		asked, newcomer := c.Hosts[2], c.Hosts[3]
 		c.Hosts[0].Edit(named("api"))

@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
@@ -13,7 +12,7 @@ import (
 
 // TestHostWithoutCheck: a host that shares the clients of a name lacks the check that its equals have.
 func TestHostWithoutCheck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 3)
 		defer c.Stop()
 		checks := c.Hosts[0].File().HealthChecks

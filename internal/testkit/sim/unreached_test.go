@@ -9,7 +9,6 @@ import (
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -188,7 +187,6 @@ func TestUnreachedSharedFault(t *testing.T) {
 
 // TestUnreachedAnHourLater: a host that an earlier round has left is the last choice of the next one.
 func TestUnreachedAnHourLater(t *testing.T) {
-	needs.Long(t)
 	oneActiveOf(t, 2, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		firewallOn(c, c.Hosts[0])
 		c.Within(noticed, "moved", acts(c, c.Hosts[1]))

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/testkit/sim"
@@ -75,7 +74,7 @@ func TestCutOfStandbyIsNoOutage(t *testing.T) {
 
 // Nobody tests, and gossip has not found the host dead yet.
 func TestLossDuringFreezeWithoutClientCheck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		n := newNight(t, plainSetup, trio, false, 1)
 		defer n.Stop()
 		n.inject(serviceFreeze, n.Hosts[1])

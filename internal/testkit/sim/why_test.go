@@ -6,14 +6,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
-	"murakumo/internal/testkit/needs"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -84,7 +82,7 @@ func TestCrashBeforeQuickReturn(t *testing.T) {
 
 // TestWhyDeletedEverywhere: the service is in the files, and in no table.
 func TestWhyDeletedEverywhere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		c := sim.NewCluster(t, 2)
 		c.OneActive()
 		defer c.Stop()
@@ -270,10 +268,9 @@ func TestDoctorOfServices(t *testing.T) {
 // TestFirewallBeforeActiveHost: nothing arrives at the active host any more. It does not know, and no other one takes over, because they hear it.
 // Later all hosts say who could not reach it.
 func TestFirewallBeforeActiveHost(t *testing.T) {
-	needs.Long(t)
 	for _, exclusive := range []bool{false, true} {
 		t.Run(fmt.Sprint("exclusive=", exclusive), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				c := sim.NewCluster(t, 3)
 				c.OneActive()
 				if exclusive {

@@ -13,7 +13,7 @@ import (
 // TestShortLossOfQuorum: a voter is back before gossip finds the active host dead. The outage names it,
 // whenever the daemon has looked at its problems.
 func TestShortLossOfQuorum(t *testing.T) {
-	for delay := range 5 {
+	for delay := range sweep(5) {
 		t.Run(fmt.Sprint(delay), func(t *testing.T) {
 			oneActiveWith(t, func(c *sim.Cluster) { c.Exclusive() }, func(t *testing.T, c *sim.Cluster) *sim.Host {
 				next := c.Hosts[1]

@@ -7,6 +7,7 @@
 //   - No status is green during an outage, apart from the time to notice it.
 //
 // An outage is a time in which no client was served. What no living daemon could know needs an [Excuse].
+// A [Ruling] counts how often each excuse was needed, and [Ruling.CheckCaps] limits that.
 package judge
 
 import (
@@ -72,8 +73,8 @@ type Excuse string
 
 // The excuses.
 const (
-	// SomeServed needs no blind spot. It counts the outages of one client beside another one that was served.
-	SomeServed Excuse = "another client was served"
+	// Revived needs no blind spot. It is for a green status soon after one of [Case.Revivals].
+	Revived Excuse = "the service had returned for a moment, so the fault was a new one"
 	// NoDaemon allows the history to say unknown, and still not up.
 	NoDaemon Excuse = "its daemon did not run"
 	// CutOff is for a host whose clients are beyond a broken network, or beside it there.
@@ -132,22 +133,20 @@ func Rule(c Case) Ruling {
 	for _, outage := range outages {
 		if outage.length() > shortest {
 			r.Seen++
-			c.judgeHistory(outage, &r)
-			c.judgeStatus(outage, &r)
+			r.excuse(slices.Concat(c.judgeHistory(outage, &r), c.judgeStatus(outage, &r)))
 		}
 	}
 	for _, requests := range c.Clients {
 		for _, own := range surelyUnserved(requests).within(c.During) {
 			isShared := slices.ContainsFunc(outages.within(own), func(s Span) bool { return s.length() > shortest })
 			if own.length() > shortest && !isShared {
-				r.Seen++
-				r.Excused[SomeServed]++
+				r.Partial++
 			}
 		}
 	}
 	for _, told := range spans(c.Down).within(c.During) {
 		r.Told++
-		c.judgeTold(told, &r)
+		r.excuse(c.judgeTold(told, &r))
 	}
 	return r
 }
@@ -194,17 +193,16 @@ func (c Case) perhapsUnserved(requests []Request) spans {
 	return spans{c.During}.without(served...)
 }
 
-// judgeHistory judges how the history tells an outage.
-func (c Case) judgeHistory(outage Span, r *Ruling) {
+// judgeHistory judges how the history tells an outage, and returns the excuses that it needs.
+func (c Case) judgeHistory(outage Span, r *Ruling) []Excuse {
 	told := c.upperBounds().widened(c.tolerance()).within(outage)
 	untold := spans{outage}.without(told...)
 	if len(untold) == 0 {
 		r.Right++
-		return
+		return nil
 	}
-	if excuse, found := c.excuseUntold(untold); found {
-		r.Excused[excuse]++
-		return
+	if excuses := c.excuseUntold(untold); excuses != nil {
+		return excuses
 	}
 	mistake := TooShort
 	if len(told) == 0 {
@@ -212,6 +210,7 @@ func (c Case) judgeHistory(outage Span, r *Ruling) {
 	}
 	r.add(mistake, "%s served no client from %v; the history has down %v, degraded %v, unknown %v",
 		c.Subject, outage, c.Down, c.Degraded, c.Unknown)
+	return nil
 }
 
 // upperBounds returns the times down, and the unknown times that touch one. Any other unknown time needs an excuse.
@@ -226,8 +225,8 @@ func (c Case) upperBounds() spans {
 	return bounds
 }
 
-// excuseUntold returns an excuse if blind spots cover what the history lacks of an outage.
-func (c Case) excuseUntold(untold spans) (excuse Excuse, found bool) {
+// excuseUntold returns the excuses of the blind spots that together cover what the history lacks of an outage, or nil.
+func (c Case) excuseUntold(untold spans) (excuses []Excuse) {
 	degraded := spans(c.Degraded).widened(c.tolerance())
 	for _, b := range c.BlindSpots {
 		covered := spans{b.widened(c.tolerance())}
@@ -256,50 +255,70 @@ func (c Case) excuseUntold(untold spans) (excuse Excuse, found bool) {
 			}
 		}
 		if len(untold.within(covered...)) > 0 {
-			excuse = b.Excuse
+			excuses = append(excuses, b.Excuse)
 			untold = untold.without(covered...)
 		}
 	}
-	return excuse, len(untold) == 0
+	if len(untold) > 0 {
+		return nil
+	}
+	return excuses
 }
 
-// judgeStatus finds the first green status during an outage.
-func (c Case) judgeStatus(outage Span, r *Ruling) {
+// judgeStatus finds the first green status during an outage that has no excuse. Without one, it
+// returns the excuses of the others.
+func (c Case) judgeStatus(outage Span, r *Ruling) (excuses []Excuse) {
 	for _, green := range c.Greens {
 		isDuring := green.From.After(outage.From.Add(c.Notice)) && green.To.Before(outage.To)
-		isBlind := slices.ContainsFunc(c.BlindSpots, func(b BlindSpot) bool {
+		if !isDuring {
+			continue
+		}
+		isCut := func(b BlindSpot) bool {
 			return b.Excuse == CutOff && len(spans{green.Span}.within(b.widened(c.Notice))) > 0
-		})
-		isNew := slices.ContainsFunc(slices.Concat(c.Revivals, c.Untested), func(s Span) bool { return green.To.After(s.From) && green.From.Before(s.To.Add(c.Notice)) })
-		if isDuring && !isBlind && !isNew {
+		}
+		delaysNotice := func(s Span) bool { return green.To.After(s.From) && green.From.Before(s.To.Add(c.Notice)) }
+		switch {
+		case slices.ContainsFunc(c.BlindSpots, isCut):
+			excuses = append(excuses, CutOff)
+		case slices.ContainsFunc(c.Revivals, delaysNotice):
+			excuses = append(excuses, Revived)
+		case slices.ContainsFunc(c.Untested, delaysNotice):
+			excuses = append(excuses, NoStandby)
+		default:
 			r.add(StayGreen, "%s served no client from %v, and %s found all well from %v", c.Subject, outage, green.Host, green.Span)
-			return
+			return nil
 		}
 	}
+	return excuses
 }
 
-// judgeTold judges an outage of the history.
-func (c Case) judgeTold(told Span, r *Ruling) {
+// judgeTold judges an outage of the history, and returns the excuses that it needs.
+func (c Case) judgeTold(told Span, r *Ruling) (excuses []Excuse) {
 	possible := c.whenAll(c.perhapsUnserved)
 	mistake, served := TooLong, spans{told.widened(-c.tolerance())}.without(possible...)
 	if told.length() > shortest && len(possible.within(told.widened(c.tolerance()))) == 0 {
 		mistake, served = Invented, spans{told}
 	}
 	if served = served.within(c.During); len(served) == 0 {
-		return
+		return nil
 	}
 	unexcused := served
 	for _, b := range c.BlindSpots {
 		if slices.Contains([]Excuse{Doubt, Unprobed, Unrecorded, Leased, NoTaker, NoStandby, Paused, Frozen, Unannounced, Connecting}, b.Excuse) { // they excuse only what is told late
 			continue
 		}
-		if unexcused = unexcused.without(b.widened(c.tolerance())); len(unexcused) == 0 {
-			r.ToldBlind++
-			return
+		covered := b.widened(c.tolerance())
+		if len(unexcused.within(covered)) > 0 {
+			excuses = append(excuses, b.Excuse)
+			unexcused = unexcused.without(covered)
 		}
+	}
+	if len(unexcused) == 0 {
+		return excuses
 	}
 	r.add(mistake, "the history has %s down from %v, and clients were served at least in %v; its first and last %v are not judged",
 		c.Subject, told, served, c.tolerance())
+	return nil
 }
 
 func (r *Ruling) add(m Mistake, format string, arguments ...any) {

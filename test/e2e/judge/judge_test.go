@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -51,9 +52,9 @@ func TestRule(t *testing.T) {
 		"too short for a client":     {Case{Clients: served, Down: []Span{seconds(20, 21)}}, ""},
 		"green":                      {Case{Down: outage, Greens: []Green{{Span: seconds(30, 31)}}}, "green status"},
 		"green before the notice":    {Case{Down: outage, Greens: []Green{{Span: seconds(24, 25)}, {Span: seconds(39, 41)}}}, ""},
-		"green after a revival":      {Case{Down: outage, Revivals: []Span{seconds(27, 28)}, Greens: []Green{{Span: seconds(30, 31)}}}, ""},
+		"green after a revival":      {Case{Down: outage, Revivals: []Span{seconds(27, 28)}, Greens: []Green{{Span: seconds(30, 31)}}}, string(Revived)},
 		"green long after it":        {Case{Down: outage, Revivals: []Span{seconds(27, 28)}, Greens: []Green{{Span: seconds(36, 37)}}}, "green status"},
-		"green before a test":        {Case{Down: outage, Untested: []Span{seconds(20, 28)}, Greens: []Green{{Span: seconds(30, 31)}}}, ""},
+		"green before a test":        {Case{Down: outage, Untested: []Span{seconds(20, 28)}, Greens: []Green{{Span: seconds(30, 31)}}}, string(NoStandby)},
 		"unknown while paused":       {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Paused, 20, 23), Unknown: []Span{seconds(20, 23)}}, string(Paused)},
 		"partly up while paused":     {Case{BlindSpots: blind(Paused, 20, 40), Unknown: []Span{seconds(20, 23)}}, "denied outage"},
 		"unknown while frozen":       {Case{BlindSpots: blind(Frozen, 20, 40), Unknown: []Span{seconds(20, 39)}}, string(Frozen)},
@@ -62,10 +63,11 @@ func TestRule(t *testing.T) {
 		"unannounced for a while":    {Case{Down: []Span{seconds(20, 34)}, BlindSpots: blind(Unannounced, 34, 40)}, string(Unannounced)},
 		"unannounced for too long":   {Case{Down: []Span{seconds(20, 24)}, BlindSpots: blind(Unannounced, 24, 30)}, "outage told too short"},
 		"up while paused":            {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Paused, 20, 23)}, "denied outage"},
-		"one of two clients":         {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}}, string(SomeServed)},
-		"down beside one of two":     {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}, Down: outage}, "invented outage, " + string(SomeServed)},
+		"one of two clients":         {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}}, ""},
+		"down beside one of two":     {Case{Clients: [][]Request{client(20, 40), client(-1, -1)}, Down: outage}, "invented outage"},
 		"blind":                      {Case{BlindSpots: blind(CutOff, 20, 40)}, string(CutOff)},
 		"blind for a part":           {Case{BlindSpots: blind(CutOff, 20, 30)}, "denied outage"},
+		"blind for two reasons":      {Case{BlindSpots: append(blind(CutOff, 20, 30), blind(Deaf, 30, 40)...)}, string(Deaf + ", " + CutOff)},
 		"unknown without a daemon":   {Case{BlindSpots: blind(NoDaemon, 20, 40), Unknown: []Span{seconds(20, 39)}}, string(NoDaemon)},
 		"up without a daemon":        {Case{BlindSpots: blind(NoDaemon, 20, 40)}, "denied outage"},
 		"degraded in doubt":          {Case{BlindSpots: blind(Doubt, 20, 40), Degraded: outage}, string(Doubt)},
@@ -73,7 +75,7 @@ func TestRule(t *testing.T) {
 		"still connecting":           {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Connecting, 20, 40), Degraded: outage}, string(Connecting)},
 		"up while connecting":        {Case{Clients: [][]Request{client(20, 23)}, BlindSpots: blind(Connecting, 20, 40)}, "denied outage"},
 		"connecting for too long":    {Case{Clients: [][]Request{client(20, 24)}, BlindSpots: blind(Connecting, 20, 40), Degraded: outage}, "denied outage"},
-		"served between polls":       {Case{Down: []Span{seconds(14, 40)}, BlindSpots: blind(BetweenPolls, 14, 19)}, ""},
+		"served between polls":       {Case{Down: []Span{seconds(14, 40)}, BlindSpots: blind(BetweenPolls, 14, 19)}, string(BetweenPolls)},
 		"not served between polls":   {Case{BlindSpots: blind(BetweenPolls, 20, 40)}, "denied outage"},
 		"degraded is not down":       {Case{Degraded: outage}, "denied outage"},
 	} {
@@ -87,11 +89,42 @@ func TestRule(t *testing.T) {
 		for _, f := range r.Wrong {
 			got = append(got, string(f.Mistake))
 		}
-		for excuse := range r.Excused {
+		for _, excuse := range slices.Sorted(maps.Keys(r.Excused)) {
 			got = append(got, string(excuse))
 		}
 		if got := strings.Join(got, ", "); got != test.want {
 			t.Errorf("%s: got %q, want %q: %v", name, got, test.want, r.Wrong)
+		}
+	}
+}
+
+// TestCaps: reports that are never wrong fail a run if they need an excuse too often.
+func TestCaps(t *testing.T) {
+	outage := Case{During: seconds(0, 59), Interval: time.Second, Clients: [][]Request{client(20, 40)}}
+	for _, test := range []struct {
+		excuse         Excuse
+		right, excused int
+		fails          bool
+	}{
+		{CutOff, 0, 40, false},
+		{CutOff, 0, 41, true},
+		{CutOff, 100, 100, false},
+		{CutOff, 100, 150, true},
+		{Deaf, 20, 5, false},
+		{Deaf, 20, 6, true},
+	} {
+		right, excused := outage, outage
+		right.Down = []Span{seconds(20, 40)}
+		excused.BlindSpots = []BlindSpot{{seconds(20, 40), test.excuse}}
+		var sum Ruling
+		for range test.right {
+			sum.Add(Rule(right))
+		}
+		for range test.excused {
+			sum.Add(Rule(excused))
+		}
+		if err := sum.CheckCaps(); (err != nil) != test.fails || len(sum.Wrong) > 0 {
+			t.Errorf("%+v: %v\n%v", test, err, sum)
 		}
 	}
 }
