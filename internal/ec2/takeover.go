@@ -165,7 +165,7 @@ type Takeover struct {
 
 	checked     bool      // a Check found no obstacle
 	endingSince time.Time // First is ending since then; zero if it is not
-	forceSent   bool      // the last Release was by force
+	forceSent   bool      // the latest call of Release was by force
 	Forced      bool      // EC2 accepted a Release by force
 
 	takeSent   bool

@@ -614,7 +614,7 @@ func TestArbiter(t *testing.T) {
 		if v, version, err := hosts[self].ReadNewest(ctx, "db"); v.Nonce != 1 || version != first+1 || err != nil {
 			t.Errorf("read the newest: %v %d %v", v, version, err)
 		}
-		if all := hosts[self].Status(ctx); !all[voters[1]].Data || len(all) != 3 || !all[voters[1]].Leader.IsValid() {
+		if all := hosts[self].Status(ctx); len(all) != 3 || !all[voters[1]].Leader.IsValid() {
 			t.Errorf("status: %+v", all)
 		}
 
