@@ -67,6 +67,9 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
+	if err := planServerUnit(ctx, &h, nil); err != nil {
+		return err
+	}
 	key, source, err := clusterKey(h, std)
 	if err != nil {
 		return err
@@ -110,6 +113,9 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	}
 	fmt.Fprint(std.out, unitsNote(h.Service))
 	voters.print(std)
+	if err := saveServerUnit(ctx, h, std); err != nil {
+		return err
+	}
 	if err := own.save(std); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/product"
 	"murakumo/internal/report/control"
 )
@@ -130,6 +132,20 @@ func TestOnlyFolder(t *testing.T) {
 		got, err := onlyFolder(product.Of("postgres"), c.found)
 		if got != c.want || (err == nil) != (c.fail == "") || err != nil && !strings.Contains(err.Error(), c.fail) {
 			t.Errorf("%v: got %q, %v", c.found, got, err)
+		}
+	}
+}
+
+// TestChooseServer: the server that runs comes before the empty one of the package, but not that of any user.
+func TestChooseServer(t *testing.T) {
+	for want, running := range map[string][]datadir.RunningServer{
+		"/packaged <nil>":     nil,
+		"/data/patroni <nil>": {{Data: "/data/patroni", User: "postgres"}},
+		"runs as guest":       {{Data: "/home/guest/data", User: "guest"}},
+		"of /a, /b":           {{Data: "/a", User: "postgres"}, {Data: "/b", User: "postgres"}},
+	} {
+		if got := fmt.Sprintln(chooseServer(product.Of("postgres"), running, []string{"/packaged"})); !strings.Contains(got, want) {
+			t.Errorf("%v: got %q, want %q", running, got, want)
 		}
 	}
 }

@@ -45,7 +45,8 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	h.Parts = append(h.Parts, setup.File{Path: path, Text: string(text)})
 
 	name := catalog.WithoutDomain(strings.ToLower(c.Init.Service), now.Domain)
-	if h.Service, err = c.Init.service(cmp.Or(now.Duty(name), new(config.Duty)).Database); err != nil {
+	has := cmp.Or(now.Duty(name), new(config.Duty)).Database
+	if h.Service, err = c.Init.service(has); err != nil {
 		return err
 	}
 	isRepeated := now.HasAlias(name)
@@ -53,6 +54,9 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 		if err := c.checkRepeated(&h, now, name); err != nil {
 			return err
 		}
+	}
+	if err := planServerUnit(ctx, &h, has); err != nil {
+		return err
 	}
 	keyFile := path
 	if len(now.KeyFiles) > 0 {
@@ -110,6 +114,9 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 		fmt.Fprint(std.out, unitsNote(h.Service))
 	}
 	voters.print(std)
+	if err := saveServerUnit(ctx, h, std); err != nil {
+		return err
+	}
 	if err := saveNew(own, plan, next, std); err != nil {
 		return err
 	}

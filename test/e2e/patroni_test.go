@@ -94,51 +94,99 @@ func (h *dataHost) expectRows(t *testing.T, w *writers) {
 	}
 }
 
-// patroniFile is Debian's template, with synchronous replication. Its arguments are the name and the address of the host.
+// patroniFile has synchronous replication. Its arguments are the name and the address of the host, and the two parts
+// of a patroniLayout.
 const patroniFile = `scope: 17-main
 name: %s
 etcd: {hosts: ["10.0.0.11:2379"]}
 restapi: {listen: "%[2]s:8008", connect_address: "%[2]s:8008"}
 bootstrap:
-  method: pg_createcluster
-  pg_createcluster: {command: /usr/share/patroni/pg_createcluster_patroni}
+  %[3]s
   dcs:
     loop_wait: 2
     synchronous_mode: true
     postgresql:
       use_pg_rewind: true
       parameters: {shared_buffers: 16MB}
-      pg_hba: [local all all peer, host all all 10.0.0.0/24 trust, host replication all 10.0.0.0/24 md5, host replication all 127.0.0.1/32 md5]
+      pg_hba: [local all all peer, host all all 127.0.0.1/32 trust, host all all 10.0.0.0/24 trust, host replication all 10.0.0.0/24 md5, host replication all 127.0.0.1/32 md5]
 postgresql:
-  create_replica_method: [pg_clonecluster]
+  connect_address: "%[2]s:5432"
+  bin_dir: /usr/lib/postgresql/17/bin
+  pgpass: /var/lib/postgresql/17-main.pgpass
+  authentication: {replication: {username: replicator, password: of-this-test}, superuser: {username: postgres, password: of-this-test}}
+  %[4]s
+`
+
+// patroniLayout is where Patroni has the files of its server.
+type patroniLayout struct {
+	bootstrap, server string // lines of these blocks in Patroni's file; ADDRESS is that of the host
+	prepare           string // commands before the first start
+	data, unit        string
+}
+
+// debianLayout is Debian's template.
+var debianLayout = patroniLayout{
+	bootstrap: `method: pg_createcluster
+  pg_createcluster: {command: /usr/share/patroni/pg_createcluster_patroni}`,
+	server: `create_replica_method: [pg_clonecluster]
   pg_clonecluster: {command: /usr/share/patroni/pg_clonecluster_patroni}
   listen: "*:5432"
-  connect_address: "%[2]s:5432"
   use_unix_socket: true
   data_dir: /var/lib/postgresql/17/main
-  bin_dir: /usr/lib/postgresql/17/bin
   config_dir: /etc/postgresql/17/main
-  pgpass: /var/lib/postgresql/17-main.pgpass
-  authentication: {replication: {username: replicator, password: of-this-test}, superuser: {username: postgres, password: ""}}
-  parameters: {unix_socket_directories: /var/run/postgresql/, logging_collector: "on", log_directory: /var/log/postgresql, log_filename: postgresql-17-main.log}
-`
+  parameters: {unix_socket_directories: /var/run/postgresql/, logging_collector: "on", log_directory: /var/log/postgresql, log_filename: postgresql-17-main.log}`,
+	prepare: "pg_dropcluster 17 main",
+	data:    "/var/lib/postgresql/17/main",
+	unit:    "postgresql@17-main",
+}
+
+// commonLayout is what most published files have: a data directory that no unit knows, with the configuration and the
+// socket in it, and one address. The empty database of the package is still there. The link is for the test's own psql.
+var commonLayout = patroniLayout{
+	bootstrap: "initdb: [no-sync]",
+	server: `listen: "ADDRESS:5432"
+  data_dir: /data/patroni
+  parameters: {unix_socket_directories: "."}`,
+	prepare: "install -d -o postgres -g postgres -m 700 /data/patroni; ln -s /data/patroni/.s.PGSQL.5432 /run/postgresql/",
+	data:    "/data/patroni",
+	unit:    "postgresql-db",
+}
 
 const patronictl = "patronictl -c /etc/patroni/config.yml "
 
 // startPatroni makes the hosts a cluster of Patroni with vip-manager. The first one is the leader, and runs etcd.
-func startPatroni(t *testing.T, hosts []*dataHost) {
+func startPatroni(t *testing.T, hosts []*dataHost) { debianLayout.start(t, hosts) }
+
+func (p patroniLayout) start(t *testing.T, hosts []*dataHost) {
 	needs.Program(t, "patroni", "patroni")
 	write(t, hosts[0].Path("/etc/default/etcd"), "ETCD_ENABLE_V2=true\nETCD_LISTEN_CLIENT_URLS=http://10.0.0.11:2379\nETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.11:2379\n", 0o644)
 	hosts[0].sh(t, "systemctl start etcd")
 	for i, h := range hosts {
-		write(t, h.Path("/etc/patroni/config.yml"), fmt.Sprintf(patroniFile, h.Name, h.addr), 0o644)
+		server := strings.ReplaceAll(p.server, "ADDRESS", h.addr)
+		write(t, h.Path("/etc/patroni/config.yml"), fmt.Sprintf(patroniFile, h.Name, h.addr, p.bootstrap, server), 0o644)
 		write(t, h.Path("/etc/default/vip-manager"), fmt.Sprintf("VIP_IP=%s\nVIP_MASK=24\nVIP_IFACE=eth0\nVIP_KEY=/service/17-main/leader\nVIP_HOST=%s\n"+
 			"VIP_TYPE=etcd\nVIP_ENDPOINT=http://10.0.0.11:2379\n", vip, h.Name), 0o644)
-		h.sh(t, "pg_dropcluster 17 main; systemctl enable --now patroni vip-manager")
+		h.sh(t, p.prepare+"; systemctl enable --now patroni vip-manager")
 		if i == 0 {
 			h.wait(t, "Patroni has a leader", func() string { return want(h.psql("SELECT count(*) FROM pg_roles WHERE rolname = 'replicator'"), "1") })
 		}
 	}
+	hosts[0].awaitPatroni(t)
+}
+
+// listenEverywhere does what the page says about one address in listen, after the dry run has named it.
+func listenEverywhere(t *testing.T, hosts []*dataHost) {
+	for _, h := range hosts {
+		h.wait(t, "the dry run refuses the one address", func() string {
+			out := h.try("mrkmctl adopt db --dry-run; echo status $?")
+			return contains(out, "listen_addresses = '*' (in the tool") + contains(out, "status 1")
+		})
+		h.sh(t, `sed -i 's/^  listen: .*/  listen: "*:5432"/' /etc/patroni/config.yml; systemctl reload patroni`)
+		h.wait(t, "Patroni has read its file", func() string {
+			return want(h.psql("SELECT setting FROM pg_file_settings WHERE name = 'listen_addresses' ORDER BY seqno DESC LIMIT 1"), "*")
+		})
+	}
+	hosts[0].sh(t, patronictl+"restart --force 17-main")
 	hosts[0].awaitPatroni(t)
 }
 
@@ -153,12 +201,18 @@ func (h *dataHost) awaitPatroni(t *testing.T) {
 // TestPatroni follows docs/start/patroni.md while a client writes. No data are copied, and no confirmed row is lost.
 func TestPatroni(t *testing.T) {
 	needs.OnlySoak(t)
+	t.Run("debian", debianLayout.followPage)
+	t.Run("common", commonLayout.followPage)
+}
+
+func (p patroniLayout) followPage(t *testing.T) {
 	parallel(t)
 	page, err := os.ReadFile("../../docs/start/patroni.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile(`(?m)^ +sudo .*`).FindAllString(strings.ReplaceAll(string(page), "10.0.0.1,10.0.0.2,10.0.0.3", "10.0.0.11,10.0.0.12,10.0.0.13"), -1)
+	own := strings.NewReplacer("10.0.0.1,10.0.0.2,10.0.0.3", "10.0.0.11,10.0.0.12,10.0.0.13", debianLayout.data, p.data, debianLayout.unit, p.unit)
+	commands := regexp.MustCompile(`(?m)^ +sudo .*`).FindAllString(own.Replace(string(page)), -1)
 	// next runs the next commands of the page on some hosts.
 	next := func(count int, hosts ...*dataHost) (out string) {
 		t.Helper()
@@ -173,37 +227,48 @@ func TestPatroni(t *testing.T) {
 	}
 	l := newLab(t)
 	hosts := newDataHosts(t, l)
-	startPatroni(t, hosts)
+	p.start(t, hosts)
 	leader, replicas := hosts[0], hosts[1:]
 	leader.psql("CREATE TABLE numbers (n int)")
-	w := l.writeRows(t, &cluster{}, nil)
-	w.goOn(t, "with Patroni", time.Now())
 	for _, h := range hosts { // a copy would have other files
-		h.sh(t, "ln /var/lib/postgresql/17/main/PG_VERSION /var/lib/postgresql/first")
+		h.sh(t, "ln "+p.data+"/PG_VERSION /var/lib/postgresql/first")
 	}
 
-	begin := time.Now()
 	join := regexp.MustCompile(`murakumo init --join .*`).FindString(next(1, leader))
 	keys := strings.Join(strings.Fields(leader.sh(t, "cat /etc/murakumo.key /etc/murakumo-db.key")), " ")
 	for _, h := range replicas {
 		h.sh(t, `printf "%s\n" `+keys+" | "+join)
 	}
-	next(1, leader)
+	if p == commonLayout {
+		listenEverywhere(t, hosts)
+	}
+	w := l.writeRows(t, &cluster{}, nil)
+	w.goOn(t, "with Patroni", time.Now())
+	next(1, hosts...)
+
+	begin := time.Now()
+	next(2, leader)
 	next(1, replicas...)
 	next(1, leader)
 	settled(t, hosts)
 	w.goOn(t, "from Patroni to Murakumo", begin)
-	next(1, leader)
+	next(1, hosts...)
 	begin, stop := time.Now(), commands
 	for _, h := range replicas {
 		commands = stop
 		next(1, h)
-		h.wait(t, "systemd runs the server", func() string { return want(h.try("systemctl is-active postgresql@17-main"), "active\n") })
+		h.wait(t, "systemd runs the server", func() string { return want(h.try("systemctl is-active "+p.unit), "active\n") })
 		settled(t, hosts)
 	}
 	next(1, leader)
 	hosts = settled(t, hosts)
 	w.goOn(t, "the restarts and the move", begin)
+	if p == commonLayout { // a repair and a start by the new unit give the same server
+		begin = time.Now()
+		hosts[0].sh(t, "kill -KILL $(head -n 1 "+p.data+"/postmaster.pid)")
+		w.goOn(t, "a crash of the primary", begin)
+		hosts = settled(t, hosts)
+	}
 	leader.awaitDoctor(t)
 	next(1, leader)
 
@@ -243,7 +308,7 @@ func TestPatroni(t *testing.T) {
 	})
 	leader.expectRows(t, w)
 	for _, h := range hosts {
-		h.sh(t, "test /var/lib/postgresql/17/main/PG_VERSION -ef /var/lib/postgresql/first")
+		h.sh(t, "test "+p.data+"/PG_VERSION -ef /var/lib/postgresql/first")
 	}
 	if len(commands) > 0 {
 		t.Errorf("not tried: %q", commands)

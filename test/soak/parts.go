@@ -33,7 +33,7 @@ var (
 	followTests   = words("TestFollowPatroni TestFollowPatroniWithoutServer TestFollowSentinel TestFollowGalera TestFollowGroupReplication")
 	diskTests     = words("TestDisks TestRandomDisks")
 	upgradeTests  = words("TestTwin TestTwinDifferences TestUpgrade TestUpgradeManyLeases TestTooOldRelease")
-	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestDatabaseKey TestPatroni TestBesidePatroni")
+	plannedTests  = words("TestPlannedWorkOnPostgres TestPlannedWorkOnMySQL TestPlannedWorkOnRedis TestPlannedStopAndTakeover TestReadsAvoidSlowLink TestDatabaseKey TestPatroni TestInitFindsMariaDB TestBesidePatroni")
 	databaseTests = words(`TestPostgres TestMariaDB TestRedis TestRedisLoadsCopy TestRedisSlowCommand TestIdleDatabase
 		TestLongCopy TestOldCopies TestPrimaryOnFullDisk TestPostgresRecoveredArbiter TestPostgresSettings TestPostgresSystemd
 		TestPostgresAccess TestPostgresLocked TestPostgresLostDuringLock

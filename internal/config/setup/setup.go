@@ -34,6 +34,7 @@ type Host struct {
 	// PassVoters reports that the daemon does not run with the voters yet. So the next host cannot ask for them.
 	PassVoters bool
 	Parts      []File // of the configuration, which are there already
+	NewUnit    File   // of systemd, for the server of the database; the zero value if it has one
 	// From is the keepalived.conf whose translation is Translated, "" for none. Peers are its other hosts.
 	From, Translated string
 	Peers            []string
@@ -56,6 +57,8 @@ type Service struct {
 	// file of Redis, or the program that controls the server. Chosen reports that an operator named it: the next host finds its own one otherwise.
 	Database, Data string
 	Chosen         bool
+	// ServerUnit is the unit of the database's server, if the daemon would not find it.
+	ServerUnit string
 	// Key is the file with the key of the database, or the word auth-key; "": it has none.
 	Key string
 }
@@ -104,6 +107,9 @@ func (s Service) Text() string {
 		text += "    program:\n      " + line("command", s.Data)
 	default:
 		text += "    " + s.Database + ":\n      " + line("data", s.Data)
+	}
+	if s.ServerUnit != "" {
+		text += "      " + line("unit", s.ServerUnit)
 	}
 	if s.Key != "" {
 		text += "      " + line("key", s.Key)

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -38,9 +37,7 @@ func (d *Dir) owns(data string, pid int) bool {
 	if err != nil || d.hasOtherOwner(process) && d.hasOtherOwner(dataInfo) {
 		return false
 	}
-	program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
-	program = strings.TrimSuffix(program, " (deleted)") // by an upgrade
-	if !slices.Contains(d.Programs, filepath.Base(program)) {
+	if !slices.Contains(d.Programs, filepath.Base(ProgramOf(pid))) {
 		return false
 	}
 	state, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))

@@ -15,7 +15,7 @@ func New(o Options) *Server {
 		Options: o,
 		dir: &datadir.Dir{
 			Path:           o.DataDir,
-			Programs:       []string{"mariadbd", "mysqld"},
+			Programs:       serverPrograms,
 			IgnoresDotDirs: true,
 			OwnFiles:       ownFiles,
 			ExpectCopyable: expectOnlyClonedRows,

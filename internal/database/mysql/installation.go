@@ -33,6 +33,7 @@ type installation struct {
 	configFiles  []string // the option files, without the files that they include
 	optionFile   string   // the daemon's own option file
 	includer     string   // the option file that includes the directory of optionFile
+	unit         string   // the unit that names defaultsFile; "" for the distribution's unit
 	owner        datadir.Owner
 }
 
@@ -48,14 +49,50 @@ var programs = []string{
 
 func isMariaDB(program string) bool { return strings.HasPrefix(filepath.Base(program), "mariadb") }
 
-// findInstallation finds the installation that belongs to a data directory.
-func findInstallation(ctx context.Context, data string) (installation, error) {
-	for _, p := range programs {
-		if datadir.Exists(p) {
-			return inspectInstallation(ctx, data, p, "")
+// installedProgram returns the server's executable of the distribution, or "".
+func installedProgram() string {
+	if i := slices.IndexFunc(programs, datadir.Exists); i >= 0 {
+		return programs[i]
+	}
+	return ""
+}
+
+// findInstallation finds the installation that belongs to a data directory: the distribution's, or else that of
+// a unit with an option file of its own. unit is the unit that the configuration names, or "".
+func findInstallation(ctx context.Context, data, unit string) (inst installation, err error) {
+	err = notInstalled.With(problem.None{}).Err()
+	if program := installedProgram(); program != "" {
+		inst, err = inspectInstallation(ctx, data, program, "")
+	}
+	if !isOtherServer(err) {
+		return inst, err
+	}
+	if own, found, err := ownUnitInstallation(ctx, data, unit); found {
+		return own, err
+	}
+	return inst, err
+}
+
+// isOtherServer reports whether an error means that the distribution has no server with these data.
+func isOtherServer(err error) bool {
+	faults := problem.FaultsIn(err)
+	return notInstalled.In(faults) || otherDataDir.In(faults)
+}
+
+// unitOr returns the systemd unit of the server. named is the unit that the configuration names, or "".
+func (inst installation) unitOr(named string) string {
+	if unit := cmp.Or(named, inst.unit); unit != "" {
+		return unit
+	}
+	if inst.maria {
+		return "mariadb"
+	}
+	for _, dir := range []string{"/etc", "/usr/lib"} { // systemctl could hang
+		if _, err := os.Stat(dir + "/systemd/system/mysqld.service"); err == nil { // Red Hat; Debian has mysql
+			return "mysqld"
 		}
 	}
-	return installation{}, notInstalled.With(problem.None{}).Err()
+	return "mysql"
 }
 
 // inspectInstallation asks the server's program for its configuration.
@@ -74,6 +111,9 @@ func inspectInstallation(ctx context.Context, data, program, defaults string) (i
 		return inst, otherDataDir.With(dataDirs{Product: inst.productName(), Actual: dir, Expected: data}).Err()
 	}
 	inst.socket = settings["socket"]
+	if inst.socket != "" && !filepath.IsAbs(inst.socket) && !strings.HasPrefix(inst.socket, "@") {
+		inst.socket = filepath.Join(data, inst.socket) // the server works in its data directory
+	}
 	inst.binlog = settings["log-bin"]
 	if inst.binlog == "0" { // MariaDB with skip_log_bin
 		inst.binlog = ""

@@ -52,3 +52,21 @@ func TestClosedOptions(t *testing.T) {
 	}
 	expect("the folder is closed", "may not read "+dir+" any more")
 }
+
+// TestSameStart: the server runs with an option file that its unit would not read, or without one that it would.
+func TestSameStart(t *testing.T) {
+	s, options := newAlone(t, func() []netip.Addr { return nil })
+	if err := s.Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	other := filepath.Join(filepath.Dir(options), "other.cnf")
+	if err := os.WriteFile(other, []byte("[mysqld]\nport = 1\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for want, files := range map[string][]string{"without that file": {other}, "with " + other + ", too": {options, other}} {
+		s.install.configFiles = files
+		if err := s.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

@@ -47,7 +47,7 @@ func (p *poller) poll(ctx context.Context) (found database.Status, _ error) {
 		}
 	}
 	if p.install.program == "" { // all other calls come after a successful poll
-		h, err := findInstallation(ctx, p.opts.DataDir)
+		h, err := findInstallation(ctx, p.opts.DataDir, p.opts.Unit)
 		if err != nil {
 			return database.Status{}, err
 		}

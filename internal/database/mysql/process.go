@@ -196,19 +196,15 @@ func (p *process) detachedCommand(ctx context.Context, server []string) *exec.Cm
 }
 
 // unit returns the systemd unit of the server.
-func (p *process) unit() string {
-	if p.opts.Unit != "" {
-		return p.opts.Unit
+func (p *process) unit() string { return p.install.unitOr(p.opts.Unit) }
+
+// expectSameStart returns an error if the server runs, and its unit would start it in another way.
+func (p *process) expectSameStart(ctx context.Context) error {
+	pid, running := p.find()
+	if !running {
+		return nil
 	}
-	if p.install.maria {
-		return "mariadb"
-	}
-	for _, dir := range []string{"/etc", "/usr/lib"} { // systemctl could hang
-		if _, err := os.Stat(dir + "/systemd/system/mysqld.service"); err == nil { // Red Hat; Debian has mysql
-			return "mysqld"
-		}
-	}
-	return "mysql"
+	return p.install.expectSameStart(ctx, p.unit(), pid)
 }
 
 // keepStopped kills the server, and keeps systemd from restarting it. A server that starts in an

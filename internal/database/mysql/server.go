@@ -2,6 +2,7 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -137,8 +138,11 @@ func (s *Server) Shutdown(ctx context.Context) error { return s.process.shutdown
 // ProbeDisk returns an error if the disk of the data or of the binary log does not accept a write.
 func (s *Server) ProbeDisk(ctx context.Context) error { return s.diskProbe.probe(ctx) }
 
-// Ready returns why the server cannot replicate safely as it runs now, or nil.
-func (s *Server) Ready(ctx context.Context) error { return s.examiner.ready(ctx) }
+// Ready returns why the server cannot replicate safely as it runs now, or why its next start would give
+// another server, or nil.
+func (s *Server) Ready(ctx context.Context) error {
+	return errors.Join(s.process.expectSameStart(ctx), s.examiner.ready(ctx))
+}
 
 // Examine inspects the settings and the disks of the running server.
 func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {

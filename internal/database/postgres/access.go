@@ -13,6 +13,7 @@ import (
 
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
+	"murakumo/internal/database/service"
 	"murakumo/internal/host/systemd"
 )
 
@@ -49,7 +50,7 @@ func (ar *accessRules) claim(ctx context.Context) (changed bool, err error) {
 	defer ar.mu.Unlock()
 	ar.claimed.Store(true)
 	if systemd.Runs() {
-		if err := ar.unit.installDropIn(ctx, unitDir); err != nil {
+		if err := ar.unit.installDropIn(ctx, service.UnitDir); err != nil {
 			return false, fmt.Errorf("make PostgreSQL start as a replica: %w", err)
 		}
 	}
@@ -263,5 +264,5 @@ func (ar *accessRules) wasClaimedEarlier(seen pollResult) bool {
 	if !seen.refused {
 		return false
 	}
-	return datadir.Exists(ar.data.passwordFile()) || datadir.Exists(ar.unit.dropInFile(unitDir))
+	return datadir.Exists(ar.data.passwordFile()) || datadir.Exists(ar.unit.dropInFile(service.UnitDir))
 }

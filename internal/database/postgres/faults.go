@@ -149,12 +149,12 @@ var (
 	noUnit = problem.DefineFault[dataPath](problem.FaultRow{
 		Code: "postgres-no-unit", Title: "no systemd unit starts a PostgreSQL server",
 		Reason: "no systemd unit starts a PostgreSQL server with the data folder {path}",
-		Remedy: "Correct `data`, or name the unit with `unit`.",
+		Remedy: "Correct `data`, name the unit with `unit`, or run murakumo init again, which writes a unit.",
 	})
 	otherDataDirs = problem.DefineFault[dataChoice](problem.FaultRow{
 		Code: "postgres-other-data", Title: "the PostgreSQL servers of the host have other data directories",
 		Reason: "no systemd unit starts a PostgreSQL server with the data folder {path}",
-		Remedy: "Correct `data`, or name the unit with `unit`; this host has servers with {others}",
+		Remedy: "Correct `data`, name the unit with `unit`, or run murakumo init again, which writes a unit; this host has servers with {others}",
 	})
 	foreignFiles = problem.DefineFault[dataPath](problem.FaultRow{
 		Code: "postgres-foreign-files", Title: "the data directory has other files than data of PostgreSQL",

@@ -31,6 +31,24 @@ type installation struct {
 	unit     string // systemd unit, or "" if none starts this server
 	cluster  string // Debian's cluster name, which its programs use with the version, or ""
 	owner    datadir.Owner
+	// namesConfigFile reports that the server is told its data directory and its postgresql.conf, as by
+	// Patroni. Otherwise it is told only config, and postgresql.conf names other data.
+	namesConfigFile bool
+	// isUnitOpaque reports that the files of the unit do not show which server it starts.
+	isUnitOpaque bool
+}
+
+// configName is the name of the main configuration file.
+const configName = "postgresql.conf"
+
+func (h installation) configFile() string { return filepath.Join(h.config, configName) }
+
+// location returns the arguments with which the program postgres finds the data and the configuration.
+func (h installation) location() []string {
+	if h.namesConfigFile {
+		return []string{"-D", h.data, "--config-file=" + h.configFile()}
+	}
+	return []string{"-D", h.config}
 }
 
 // hostFS is the file system of this host. It bounds reads, because the owner of the data can
@@ -65,7 +83,7 @@ func findInstallation(data, unit string) (installation, error) {
 
 // DataDirs returns the data directories of the servers that packages have set up on this host.
 func DataDirs() (all []string) {
-	for _, h := range installed(hostFS) {
+	for _, h := range installed(hostFS, "") {
 		if data := dataDirOf(h); data != "" {
 			all = append(all, data)
 		}
@@ -76,7 +94,7 @@ func DataDirs() (all []string) {
 // setting returns the value of a setting with which the server would start. The server need not
 // run.
 func (h installation) setting(ctx context.Context, name string) (string, error) {
-	text, err := service.Output(h.command(ctx, "postgres", "-C", name, "-D", h.config))
+	text, err := service.Output(h.command(ctx, "postgres", append([]string{"-C", name}, h.location()...)...))
 	return strings.TrimSpace(text), err
 }
 
@@ -104,15 +122,18 @@ var versionNumber = regexp.MustCompile(`^[0-9.]{1,5}`)
 
 // locate finds an installation in the file system of a host. It does not fill in the owner.
 func locate(host fs.FS, dataOf func(installation) string, data, unit string) (installation, error) {
-	h, all := installation{config: data}, installed(host)
 	unit = strings.TrimSuffix(unit, ".service")
+	h, all := installation{config: data}, installed(host, unit)
+	named := slices.DeleteFunc(slices.Clone(all), func(h installation) bool { return h.unit != unit })
 	likely := slices.DeleteFunc(slices.Clone(all), func(h installation) bool { return h.data != data })
-	for _, other := range append(likely, all...) { // each call of dataOf starts a program
-		if unit != "" && other.unit == unit || dataOf(other) == data {
+	for _, other := range slices.Concat(named, likely, all) { // each call of dataOf starts a program
+		if other.unit == unit || dataOf(other) == data {
 			h = other
 			break
 		}
 	}
+	h.isUnitOpaque = unit != "" && h.unit != unit
+	h.namesConfigFile = h.namesConfigFile && (h.data == data || dataOf(h) == data)
 	h.data = data
 	h.unit = cmp.Or(unit, h.unit)
 	if version, err := fs.ReadFile(host, inside(data)+"/PG_VERSION"); err == nil {

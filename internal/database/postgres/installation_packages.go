@@ -1,18 +1,21 @@
 package postgres
 
 import (
-	"cmp"
-	"fmt"
 	"io/fs"
 	"iter"
+	"os"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
+
+	"murakumo/internal/database/service"
 )
 
-// installed returns the servers that packages have set up on a host.
-func installed(host fs.FS) []installation { return append(clusters(host), services(host)...) }
+// installed returns the servers that packages and units have set up on a host. unit is the unit that the
+// configuration names, or "".
+func installed(host fs.FS, unit string) []installation {
+	return append(clusters(host), services(host, unit)...)
+}
 
 // isCluster reports whether Debian's programs allow this version and name. The user postgres can
 // make such directories, and root names a unit after them.
@@ -45,45 +48,46 @@ func clusters(host fs.FS) (all []installation) {
 	return all
 }
 
-// services returns the servers of Red Hat and its relatives. The environment of the unit names the
-// data directory.
-func services(host fs.FS) (all []installation) {
-	units := map[string]installation{}
-	// Drop-ins come second, because the last value wins.
-	for _, pattern := range []string{"%s/postgresql*.service", "%s/postgresql*.service.d/*.conf"} {
-		for _, dir := range []string{"usr/lib/systemd/system", "etc/systemd/system"} {
-			files, _ := fs.Glob(host, fmt.Sprintf(pattern, dir)) // the patterns are valid
-			for _, f := range files {
-				name, _, _ := strings.Cut(strings.TrimPrefix(f, dir+"/"), ".service")
-				units[name] = readUnit(host, f, units[name])
-			}
-		}
+// services returns the servers of units that name their data: those of Red Hat and its relatives, of murakumo
+// init, and of administrators. named is a further unit, or "".
+func services(host fs.FS, named string) (all []installation) {
+	patterns := []string{"postgresql*"}
+	if named != "" {
+		patterns = append(patterns, named)
 	}
-	for name, h := range units {
-		if h.data != "" {
-			h.unit = name
-			h.config = h.data
+	for _, unit := range service.UnitStarts(host, patterns...) {
+		if h := startedBy(unit); h.data != "" {
 			all = append(all, h)
 		}
 	}
-	slices.SortFunc(all, func(a, b installation) int { return cmp.Compare(a.unit, b.unit) })
 	return all
 }
 
-// readUnit adds the data directory and the programs that a unit file names.
-func readUnit(host fs.FS, file string, h installation) installation {
-	for line := range linesOf(host, file) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		for word := range strings.FieldsSeq(value) {
-			word = strings.Trim(word, `"'`)
-			if data, ok := strings.CutPrefix(word, "PGDATA="); ok && key == "Environment" {
-				h.data = path.Clean(data)
-			}
-			if program := strings.TrimLeft(word, "-@:+!"); key == "ExecStart" && path.IsAbs(program) {
-				h.programs = path.Dir(program)
-				break
-			}
+// startedBy returns the directories that a unit names.
+func startedBy(unit service.UnitStart) installation {
+	h := installation{unit: unit.Name, data: unit.Environment["PGDATA"]}
+	file := ""
+	for i, word := range unit.Command {
+		word = os.Expand(word, func(name string) string { return unit.Environment[name] })
+		name, value, _ := strings.Cut(word, "=")
+		switch {
+		case i == 0 && path.IsAbs(word):
+			h.programs = path.Dir(word)
+		case i > 0 && unit.Command[i-1] == "-D":
+			h.data = word
+		case strings.ReplaceAll(strings.TrimPrefix(name, "--"), "-", "_") == "config_file":
+			file = value
 		}
+	}
+	isKnown := func(p string) bool { return path.IsAbs(p) && !strings.Contains(p, "%") } // a template has specifiers
+	if !isKnown(h.data) || file != "" && (!isKnown(file) || path.Base(file) != configName) {
+		return installation{}
+	}
+	h.data = path.Clean(h.data)
+	h.config = h.data
+	if file != "" && path.Dir(file) != h.data {
+		h.config = path.Dir(file)
+		h.namesConfigFile = true
 	}
 	return h
 }

@@ -5,9 +5,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"murakumo/internal/database/datadir"
 )
 
 // hostOf returns the files of a host, from lines like "FILE: TEXT". Without a text, it is a program.
@@ -37,6 +40,10 @@ const (
 /usr/pgsql-17/bin/postgres
 /var/lib/pgsql/16/data/PG_VERSION: 16
 `
+	// Units of murakumo init and of administrators.
+	ownUnits = `/etc/systemd/system/postgresql-db.service: [Service]; ExecStart=/usr/lib/postgresql/15/bin/postgres -D /data/patroni
+/etc/systemd/system/pg.service: [Service]; ExecStart=/usr/lib/postgresql/15/bin/postgres -D /var/lib/postgresql/15/main -c config_file=/srv/conf/postgresql.conf
+`
 	// The packages of the distribution.
 	fedora = `/usr/lib/systemd/system/postgresql.service: [Service]; Type=notify; Environment=PG_OOM_ADJUST_VALUE=0; Environment=PGDATA=/var/lib/pgsql/data; ExecStart=/usr/bin/postgres -D ${PGDATA}
 /usr/bin/postgres
@@ -52,6 +59,8 @@ func TestLocate(t *testing.T) {
 		{"Red Hat, with another folder", redhat, "/srv/pg17", "", "/usr/pgsql-17/bin /srv/pg17 postgresql-17 "},
 		{"Fedora", fedora, "/var/lib/pgsql/data", "", "/usr/bin /var/lib/pgsql/data postgresql "},
 		{"a unit of the administrator", redhat + "/srv/own/PG_VERSION: 16", "/srv/own", "pg", "/usr/pgsql-16/bin /srv/own pg "},
+		{"a unit of init", ownUnits + debian, "/data/patroni", "", "/usr/lib/postgresql/15/bin /data/patroni postgresql-db "},
+		{"a named unit with the package's data", ownUnits + debian, "/var/lib/postgresql/15/main", "pg.service", "/usr/lib/postgresql/15/bin /srv/conf pg "},
 		{"Fedora, with a second server", fedora, "/srv/second", "postgresql@second", "/usr/bin /srv/second postgresql@second "},
 		{"a folder that no unit has", redhat, "/var/lib/pgsql/data", "", "/usr/pgsql-17/bin /var/lib/pgsql/data  "},
 		{"another version", debian + "/srv/old/PG_VERSION: 13", "/srv/old", "", "the data in /srv/old are those of PostgreSQL 13, which is not installed on this host: install the server package of that version"},
@@ -77,7 +86,7 @@ func TestInstalled(t *testing.T) {
 		debian: "/var/lib/postgresql/15/main /srv/big", redhat: "/var/lib/pgsql/16/data /srv/pg17", fedora: "/var/lib/pgsql/data", "": "",
 	} {
 		var got []string
-		for _, h := range installed(hostOf(files)) {
+		for _, h := range installed(hostOf(files), "") {
 			got = append(got, h.data)
 		}
 		if strings.Join(got, " ") != want {
@@ -109,4 +118,54 @@ func TestForeignDirectory(t *testing.T) {
 	look(true)
 	s.write(t, "PG_VERSION", "17") // a copy that was made by hand, and is not complete
 	look(false)
+}
+
+// TestSameStart: another tool has started the server, with files and a socket in the data directory. After a crash, the
+// server would have the files of the package, and refuse its clients.
+func TestSameStart(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t)
+	packaged := s.install.config
+	restart := func(args ...string) {
+		t.Helper()
+		args = append([]string{"start", "-w", "-l", "/dev/null"}, args...)
+		if err := s.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.install.run(t.Context(), "pg_ctl", args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	refuses := func(texts ...string) {
+		t.Helper()
+		err := s.Ready(t.Context())
+		for _, text := range texts {
+			if !strings.Contains(fmt.Sprint(err), text) {
+				t.Errorf("got %v, want %q", err, text)
+			}
+		}
+	}
+	write := func(name, text string) {
+		t.Helper()
+		if err := s.data.Write(filepath.Join(s.DataDir, name), text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("pg_hba.conf", "local all all peer\n")
+	restart("-D", packaged, "-o", "--hba_file="+s.DataDir+"/pg_hba.conf --listen_addresses=localhost")
+	refuses("runs with hba_file = "+s.DataDir, "set listen_addresses = '*' (in the tool")
+
+	p, _ := s.process.postmaster()
+	write(configName, "listen_addresses = '*'\nunix_socket_directories = '.'\nshared_buffers = 16MB\nport = "+p.port+"\n")
+	restart("-D", s.DataDir)
+	refuses("runs with config_file = "+s.DataDir, "would start it with "+packaged)
+
+	s.install.config = s.DataDir
+	if err := s.Ready(t.Context()); err != nil {
+		t.Errorf("with the same files: %v", err)
+	}
+	isOther := func(found datadir.RunningServer) bool { return found.Data != s.DataDir }
+	if found := slices.DeleteFunc(Running(), isOther); len(found) != 1 || found[0].User != "postgres" {
+		t.Errorf("init finds %+v", found)
+	}
 }

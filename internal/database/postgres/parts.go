@@ -267,6 +267,7 @@ func newUpkeepLayer(host hostLayer, config configLayer, start startLayer, change
 		process:   host.process,
 		local:     host.local,
 		validator: config.validator,
+		access:    config.access,
 		limits:    start.limits,
 	}
 	upkeep.observer = &runningObserver{

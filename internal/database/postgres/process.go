@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -79,6 +80,10 @@ func parsePostmaster(text string) (postmaster, bool) {
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(lines[0]))
 	p := postmaster{pid: pid, port: strings.TrimSpace(lines[3]), sockets: strings.TrimSpace(lines[4])}
+	// The server works in its data directory. A name with @ is that of an abstract socket.
+	if p.sockets != "" && !filepath.IsAbs(p.sockets) && !strings.HasPrefix(p.sockets, "@") {
+		p.sockets = filepath.Join(lines[1], p.sockets)
+	}
 	return p, err == nil
 }
 
@@ -163,7 +168,8 @@ func (pr *serverProcess) runSingleUser(ctx context.Context) error {
 	if err := pr.data.Remove(pr.data.standbySignal()); err != nil {
 		return err
 	}
-	_, err := pr.install.run(ctx, "postgres", "--single", "-D", pr.install.config, "template1")
+	args := slices.Concat([]string{"--single"}, pr.install.location(), []string{"template1"})
+	_, err := pr.install.run(ctx, "postgres", args...)
 	return errors.Join(err, pr.data.Write(pr.data.standbySignal(), ""))
 }
 

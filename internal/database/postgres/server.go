@@ -137,6 +137,11 @@ func (s *Server) Ready(ctx context.Context) error {
 	return s.readiness.checkAdoptable(ctx)
 }
 
+// RefuseAdoption returns why the first adoption would leave a server that the daemon cannot manage, or nil.
+func (s *Server) RefuseAdoption(ctx context.Context) error {
+	return s.readiness.checkManageable(ctx)
+}
+
 // ExpectStart returns why the server would not start again after a stop. It returns nil if the
 // server would start, or does not answer.
 func (s *Server) ExpectStart(ctx context.Context) error {

@@ -16,9 +16,6 @@ type systemdUnit struct {
 	data    *dataDir
 }
 
-// unitDir is the directory of an administrator's drop-ins.
-const unitDir = "/etc/systemd/system"
-
 // dropIn returns the drop-in that makes the server always start as a replica: at boot, after a
 // crash and by hand. Without its last line, the daemon would have to restart the server, see
 // ensureReplica. Its commands run as the owner of the data: see datadir.Owner.

@@ -3,15 +3,16 @@ package product
 
 import (
 	"context"
-	"os"
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/mysql"
 	"murakumo/internal/database/postgres"
 	"murakumo/internal/database/program"
 	"murakumo/internal/database/redis"
+	"murakumo/internal/database/service"
 )
 
 // Server is a server of any product: what the runner needs, and what the commands of operators
@@ -43,6 +44,11 @@ type Product struct {
 	// kind of these paths, for people.
 	Discover func() []string
 	Path     string
+	// Running returns the servers that run on this host, and User is the user of the packages' servers. PlanUnit
+	// returns what a unit needs to start a server. The functions are nil if the daemon starts no server.
+	Running  func() []datadir.RunningServer
+	User     string
+	PlanUnit func(context.Context, service.UnitQuery) (service.UnitPlan, error)
 	New      func(database.ServerOptions) Server
 	// Overwrites reports that a copy deletes the data of a host, and does not keep them aside.
 	Overwrites bool
@@ -60,13 +66,15 @@ var All = []Product{
 		Key: "postgres", Name: "PostgreSQL",
 		Create:   "create them with initdb",
 		Discover: postgres.DataDirs, Path: "data folder", OffsetUnit: dbreport.Bytes,
+		Running: postgres.Running, User: "postgres", PlanUnit: postgres.PlanUnit,
 		New:    func(o database.ServerOptions) Server { return postgres.New(o) },
 		Review: postgres.Review, Compare: postgres.Compare,
 	},
 	{
 		Key: "mysql", Name: "MariaDB or MySQL",
 		Create:   "create them as for a new server",
-		Discover: mysqlDataDirs, Path: "data folder", OffsetUnit: dbreport.Transactions,
+		Discover: mysql.DataDirs, Path: "data folder", OffsetUnit: dbreport.Transactions,
+		Running: mysql.Running, User: "mysql", PlanUnit: mysql.PlanUnit,
 		New:    func(o database.ServerOptions) Server { return mysql.New(o) },
 		Review: mysql.Review,
 	},
@@ -107,13 +115,4 @@ func Of(key string) Product {
 		}
 	}
 	return Product{}
-}
-
-// mysqlDataDirs returns where the packages of MariaDB and MySQL have their data.
-func mysqlDataDirs() []string {
-	const dir = "/var/lib/mysql"
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return nil
-	}
-	return []string{dir}
 }

@@ -83,16 +83,8 @@ func Over(o Options, c Controller) *Server { return &Server{Options: o, controll
 // Ready returns why the data of this server cannot be adopted, or nil if they can. It stores their
 // first timeline, and returns when the runner has seen it.
 func (s *Server) Ready(ctx context.Context) error {
-	a, err := s.status(ctx)
-	switch {
-	case err != nil:
-		return err
-	case !a.Primary:
-		return errors.New("the server of this host accepts no writes: run this on the host whose server does")
-	case a.Unready.Any():
-		return a.Unready.Err()
-	}
-	if err := s.refuseOtherManager(ctx); err != nil {
+	a, err := s.readyStatus(ctx)
+	if err != nil {
 		return err
 	}
 	if s.Synchronous > 0 {
@@ -122,6 +114,34 @@ func (s *Server) refuseOtherManager(ctx context.Context) error {
 		return err
 	}
 	return manager.Err()
+}
+
+// CheckReady is the part of Ready that changes nothing.
+func (s *Server) CheckReady(ctx context.Context) error {
+	_, err := s.readyStatus(ctx)
+	return err
+}
+
+// startChecker is a controller that knows whether the server has started with the file that it changes.
+type startChecker interface {
+	ExpectSameStart(ctx context.Context) error
+}
+
+// readyStatus returns the status of the server, and an error if that status rules an adoption out.
+func (s *Server) readyStatus(ctx context.Context) (Answer, error) {
+	a, err := s.status(ctx)
+	switch {
+	case err != nil:
+		return a, err
+	case !a.Primary:
+		return a, errors.New("the server of this host accepts no writes: run this on the host whose server does")
+	case a.Unready.Any():
+		return a, a.Unready.Err()
+	}
+	if server, ok := s.controller.(startChecker); ok {
+		err = server.ExpectSameStart(ctx)
+	}
+	return a, errors.Join(s.refuseOtherManager(ctx), err)
 }
 
 // awaitFreshPoll returns when the runner has handled a poll that began after this call. That takes

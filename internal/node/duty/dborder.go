@@ -2,6 +2,8 @@ package duty
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"net/netip"
 	"time"
 
@@ -25,7 +27,11 @@ type (
 	loginRetrier interface{ LogInAgain() }
 	// copyChecker returns why a copy would fail, before the present data are set aside.
 	copyChecker interface{ CanCopy() error }
-	// auditor returns why the tables or accounts of the local data would lose confirmed rows.
+	// readyChecker is Ready without its changes, for a server that Ready also prepares.
+	readyChecker interface {
+		CheckReady(ctx context.Context) error
+	}
+	// auditor returns what speaks against the first adoption, such as tables that would lose confirmed rows.
 	auditor interface {
 		RefuseAdoption(ctx context.Context) error
 	}
@@ -40,10 +46,7 @@ func (o Orders) Give(ctx context.Context, order control.DatabaseOrder) (before r
 	// The daemon may have just started, and the data may have just been adopted on another host.
 	switch order {
 	case control.Adopt:
-		if server, ok := o.server.(loginRetrier); ok { // an administrator may have followed the last advice
-			server.LogInAgain()
-		}
-		before = o.await(ctx, func(s rules.State) bool { return s.Polls.HasStatus && !s.IsStoppedBeforeAdoption() })
+		before = o.awaitServer(ctx)
 		return before, o.adopt(ctx, before)
 	case control.Rebuild:
 		before = o.await(ctx, knowsDatabase)
@@ -77,13 +80,8 @@ func (o Orders) adopt(ctx context.Context, s rules.State) error {
 		return o.explain(rules.RefusedNotAdopted, latest)
 	}
 	isFirst := latest.Data.SystemID == "" // a later adoption is a restore, for which clients wait
-	if isFirst && o.duty.isSharedUnasked() {
-		return control.Errorf(control.Conflict, "nothing was changed, because %[1]s has no key, so each host of the cluster could copy its data. "+
-			"Create one: (umask 077; openssl rand -hex 16 >/etc/murakumo-%[1]s.key). On each data host, copy that file, write key: /etc/murakumo-%[1]s.key "+
-			"into the %[2]s block, and reload. To share the data with all hosts on purpose, write key: auth-key", o.name, o.cfg.Kind)
-	}
-	if server, ok := o.server.(auditor); ok && isFirst {
-		if err := server.RefuseAdoption(ctx); err != nil {
+	if isFirst {
+		if err := errors.Join(o.firstAdoptionObstacles(ctx)...); err != nil {
 			return control.Errorf(control.Conflict, "%w", err)
 		}
 	}
@@ -94,6 +92,53 @@ func (o Orders) adopt(ctx context.Context, s rules.State) error {
 	}
 	o.pass(ctx, "chose the data of this host", rules.Adopted{Backup: s.AwaitsAdoption()})
 	return nil
+}
+
+// awaitServer returns the state for an adoption, as soon as the daemon has seen the server.
+func (o Orders) awaitServer(ctx context.Context) rules.State {
+	if server, ok := o.server.(loginRetrier); ok { // an administrator may have followed the last advice
+		server.LogInAgain()
+	}
+	return o.await(ctx, func(s rules.State) bool { return s.Polls.HasStatus && !s.IsStoppedBeforeAdoption() })
+}
+
+// firstAdoptionObstacles returns what only the first adoption refuses. An entry can be nil.
+func (o Orders) firstAdoptionObstacles(ctx context.Context) (all []error) {
+	if o.duty.isSharedUnasked() {
+		all = append(all, fmt.Errorf("nothing was changed, because %[1]s has no key, so each host of the cluster could copy its data. "+
+			"Create one: (umask 077; openssl rand -hex 16 >/etc/murakumo-%[1]s.key). On each data host, copy that file, write key: /etc/murakumo-%[1]s.key "+
+			"into the %[2]s block, and reload. To share the data with all hosts on purpose, write key: auth-key", o.name, o.cfg.Kind))
+	}
+	if server, ok := o.server.(auditor); ok {
+		all = append(all, server.RefuseAdoption(ctx))
+	}
+	return all
+}
+
+// AdoptionObstacles returns all that an adoption would refuse now, and changes nothing. An entry can be nil.
+func (o Orders) AdoptionObstacles(ctx context.Context) (all []error) {
+	s := o.awaitServer(ctx)
+	if s.IsAdoptedHere() {
+		return nil
+	}
+	if err := o.explain(s.RefuseAdopt(o.runner.Config), s); err != nil {
+		return []error{err} // the server cannot be asked for more
+	}
+	if s.AdoptionNeedsAllVoters() {
+		all = append(all, o.checkVoters(ctx))
+	}
+	checkReady := o.server.Ready
+	if server, ok := o.server.(readyChecker); ok {
+		checkReady = server.CheckReady
+	}
+	all = append(all, checkReady(ctx))
+	if s.Data.SystemID == "" {
+		all = append(all, o.firstAdoptionObstacles(ctx)...)
+	}
+	if latest := o.await(ctx, rules.State.IsAdoptionKnown); !latest.IsAdoptionKnown() {
+		all = append(all, o.explain(rules.RefusedNotAdopted, latest))
+	}
+	return all
 }
 
 // checkVoters returns why some voter cannot store a topology, or nil.

@@ -3,6 +3,7 @@ package operate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -55,6 +56,9 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	if order == control.LowerPromise {
 		return c.lowerPromise(ctx, alias, db)
 	}
+	if order == control.CheckAdopt {
+		return c.checkAdopt(ctx, alias, db), nil
+	}
 	if order == control.Adopt && db.Orders().IsRestored() {
 		if err := c.refuseRestored(ctx, alias); err != nil {
 			return nil, err
@@ -82,6 +86,21 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 		step.Text += fmt.Sprintf(". With %s, the data are kept with best effort: %s", setting, dbreport.BestEffortRisk)
 	}
 	return []control.Step{step}, nil
+}
+
+// checkAdopt returns a failed step for each thing that keeps the data of this host from being adopted.
+func (c *Commands) checkAdopt(ctx context.Context, alias string, db *duty.Database) (steps []control.Step) {
+	obstacles := db.Orders().AdoptionObstacles(ctx)
+	if db.Orders().IsRestored() {
+		obstacles = append(obstacles, c.refuseRestored(ctx, alias))
+	}
+	if err := errors.Join(obstacles...); err != nil {
+		for line := range strings.SplitSeq(err.Error(), "\n") {
+			steps = append(steps, control.Step{Alias: alias, Text: line, Failed: true})
+		}
+		return steps
+	}
+	return []control.Step{{Alias: alias, Text: "nothing on " + c.label(c.View().Self()) + " is in the way of adopt"}}
 }
 
 // lowerPromise confirms the synchronous and strict of this host, which has to be the primary.

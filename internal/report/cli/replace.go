@@ -11,12 +11,13 @@ import (
 // adopt makes the data of this host those of a database. With --replace, it first shows what that
 // gives up, and asks.
 func adopt(c *call) error {
-	if !c.has("replace") {
-		for _, option := range []string{"yes", "dry-run"} {
-			if c.has(option) {
-				return control.Errorf(control.Invalid, "--%s: can be used only with --replace", option)
-			}
-		}
+	switch {
+	case c.has("replace"):
+	case c.has("yes"):
+		return control.Errorf(control.Invalid, "--yes: can be used only with --replace")
+	case c.has("dry-run"):
+		return c.printSteps(c.client.OrderDatabase(c.ctx, c.arg(0), control.CheckAdopt))
+	default:
 		return orderDatabase(c)
 	}
 	order := control.Order{Action: control.Replace, Alias: c.arg(0), DryRun: true}

@@ -121,7 +121,7 @@ var table = []group{
 		{
 			word: "adopt", args: "NAME", takes: "json replace yes dry-run", like: "bootstrap restore", run: adopt,
 			summary: "make the data of this host those of a database",
-			detail:  "Run it once, before the first takeover. The other hosts copy these data. After a restore or a major upgrade, --replace shows what is given up, asks, stops the old primary, and ends the pause.",
+			detail:  "Run it once, before the first takeover. The other hosts copy these data. On each data host, --dry-run lists what is in the way. After a restore or a major upgrade, --replace shows what is given up, asks, stops the old primary, and ends the pause.",
 			example: "adopt db\nadopt db --replace",
 		}, {
 			word: "rebuild", args: "NAME", takes: "json", like: "reinit resync", run: orderDatabase,

@@ -17,6 +17,9 @@ type DatabaseOrder string
 const (
 	// Adopt makes the data of this host those of the database. Nobody else can know which data are right.
 	Adopt DatabaseOrder = "adopt"
+	// CheckAdopt returns all that is in the way of Adopt, and changes nothing. It is no option of Adopt, which an
+	// earlier daemon would ignore.
+	CheckAdopt DatabaseOrder = "check-adopt"
 	// Rebuild replaces the data of this host by a copy of the primary's.
 	Rebuild DatabaseOrder = "rebuild"
 	// AcceptLoss lets this host take over although others may have transactions that it lacks.
@@ -32,7 +35,7 @@ const (
 func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, error) {
 	order := DatabaseOrder(r.PathValue("order"))
 	switch order {
-	case Adopt, Rebuild, AcceptLoss, ClearLoss, LowerPromise:
+	case Adopt, CheckAdopt, Rebuild, AcceptLoss, ClearLoss, LowerPromise:
 		steps, err := h.node.OrderDatabase(r.Context(), r.PathValue("alias"), order)
 		return stepsOf(steps), err
 	case Promote:
@@ -50,7 +53,7 @@ func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, er
 		steps, err := h.node.Promote(r.Context(), r.PathValue("alias"), loss.Hosts)
 		return stepsOf(steps), err
 	}
-	return nil, Errorf(NotFound, "no order %s: expected adopt, rebuild, accept-loss, clear-loss, lower-promise or promote", order)
+	return nil, Errorf(NotFound, "no order %s: expected adopt, check-adopt, rebuild, accept-loss, clear-loss, lower-promise or promote", order)
 }
 
 // OrderDatabase sends an order about the data of an alias on this host, and returns what follows from it.

@@ -360,6 +360,15 @@ func TestNewDatabaseNeedsKey(t *testing.T) {
 			}
 			c.Start()
 			time.Sleep(5 * time.Second)
+			dryRun := func(failed bool, text string) {
+				t.Helper()
+				steps, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.CheckAdopt)
+				time.Sleep(20 * time.Second)
+				if err != nil || len(steps) != 1 || steps[0].Failed != failed || !strings.Contains(steps[0].Text, text) || len(c.World.VIPHolders()) > 0 {
+					t.Fatalf("a dry run: %+v, %v, and %v have the address", steps, err, c.World.VIPHolders())
+				}
+			}
+			dryRun(true, "write key: auth-key")
 			_, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt)
 			time.Sleep(20 * time.Second)
 			if err == nil || !strings.Contains(err.Error(), "write key: auth-key") || len(c.World.VIPHolders()) > 0 {
@@ -369,6 +378,7 @@ func TestNewDatabaseNeedsKey(t *testing.T) {
 				s.reload(h, key)
 			}
 			time.Sleep(5 * time.Second)
+			dryRun(false, "is in the way of adopt")
 			if _, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt); err != nil {
 				t.Fatal(err)
 			}
