@@ -80,7 +80,7 @@ func TestMariaDB(t *testing.T) {
 		"mysql_check 'root', nil, '/nonexistent'":            "dial unix /nonexistent: connect: no such file or directory",
 		"not mysql_check 'app', 'hunter2', SERVER":           "not mysql_check 'app', '***', SERVER: it succeeded",
 		"mysql_role 'app', 'letmein', SERVER, 'master'":      at + "Error 1045 (28000): Access denied",
-		"mysql_role 'app', 'hunter2', SERVER, 'master'":      at + "reading the replication status: Error 1227 (42000): Access denied; you need (at least one of) the SUPER, SLAVE MONITOR privilege(s)",
+		"mysql_role 'app', 'hunter2', SERVER, 'master'":      at + "reading the replication status: Error 1227 (42000): Access denied; you need (at least one of) the SLAVE MONITOR privilege(s)",
 		"mysql_role 'app', 'hunter2', SOCKET, 'h', 'master'": "reading the replication status: Error 1227",
 	} {
 		p := m.check(t, src)
@@ -136,6 +136,7 @@ func mysqlRoles(t *testing.T, master, replica *mariadb) {
 	replica.start(t, "--server-id=2", "--relay-log="+filepath.Join(replica.dir, "relay"), "--slave-skip-errors=OFF")
 	replica.exec(t, "SET GLOBAL gtid_slave_pos = ''",
 		"CHANGE MASTER TO MASTER_HOST='"+master.host+"', MASTER_PORT=3306, MASTER_USER='root', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, MASTER_HEARTBEAT_PERIOD=1",
+		"CHANGE MASTER TO MASTER_SSL_VERIFY_SERVER_CERT=0", // without a password, a replica cannot verify the certificate that its source has made
 		"START SLAVE")
 	const either, asMaster, asReplica, late = "mysql_role 'root', nil, SERVER", "mysql_role 'root', nil, SERVER, 'master'",
 		"mysql_role 'root', nil, SERVER, 'replica'", "mysql_role 'root', nil, SERVER, 'replica', 500"

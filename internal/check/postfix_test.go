@@ -37,7 +37,7 @@ func newPostfix(t *testing.T) *postfix {
 	p := &postfix{host: needs.Loopback()}
 	dir := tempDir(t)
 	etc, queue, data := filepath.Join(dir, "etc"), filepath.Join(dir, "queue"), filepath.Join(dir, "data")
-	sasl := filepath.Join(etc, "sasl") // Debian's postfix searches here
+	sasl := filepath.Join(etc, "sasl")
 	for _, d := range []string{etc, queue, data, sasl} {
 		if err := os.Mkdir(d, 0o755); err != nil {
 			t.Fatal(err)
@@ -69,6 +69,7 @@ smtpd_tls_cert_file = /etc/ssl/certs/ssl-cert-snakeoil.pem
 smtpd_tls_key_file = /etc/ssl/private/ssl-cert-snakeoil.key
 smtpd_sasl_auth_enable = yes
 smtpd_sasl_path = smtpd
+cyrus_sasl_config_path = %[1]s/etc/sasl
 smtpd_sasl_security_options = noanonymous
 smtpd_sasl_local_domain = mail.example.com
 smtpd_delay_reject = no

@@ -66,7 +66,7 @@ func TestClientCheckOfTwoAddresses(t *testing.T) {
 	})
 	nft(fmt.Sprintf(chain, "ip daddr "+second+" tcp dport "+vipPort+" reject"))
 	all[1].says(t, "cannot reach web: at "+second, "why", "web")
-	if host := ask(t.Context(), l.bridge, net.JoinHostPort(vip, vipPort)); host != all[0].name {
+	if host := askOnce(t.Context(), l.bridge, net.JoinHostPort(vip, vipPort)); host != all[0].name {
 		t.Errorf("the first address leads to %q", host)
 	}
 }
@@ -97,7 +97,7 @@ func TestClientCheckOfSilentHost(t *testing.T) {
 			run(t, "ip", "netns", "exec", active.ns, "nft", "table ip wall { "+
 				"chain input { type filter hook input priority 0; "+rules+" }; chain output { type filter hook output priority 0; "+rules+" }; }")
 			standby.says(t, c.status+" … server-01 (dead)", "status")
-			if answer := ask(t.Context(), l.bridge, net.JoinHostPort(vip, vipPort)); answer != c.answer {
+			if answer := askOnce(t.Context(), l.bridge, net.JoinHostPort(vip, vipPort)); answer != c.answer {
 				t.Fatalf("status says that %s, and a client gets %q", c.status, answer)
 			}
 			run(t, "ip", "netns", "exec", active.ns, "nft", "flush ruleset")

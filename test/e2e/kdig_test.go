@@ -68,6 +68,7 @@ func (c *clients) kdig(t *testing.T) {
 		of("+multiline", ""), of("+short", ""), of("+generic", "\\# 4 0A000085"), of("+json", `"RCODE": 0|"rdataA": "10.0.0.133"`), of("+noidn", ""),
 		of("+aaflag", ""), of("+tcflag", ""), of("+rdflag", "rd"), of("+nordflag", "!rd"), of("+recurse", "rd"), of("+norecurse", "!rd"), of("+raflag", ""),
 		of("+zflag", ""), of("+adflag", ""), of("+cdflag", ";; Flags: qr aa rd ra cd"), of("+dnssec", "flags: do"),
+		of("+doflag", "flags: do"), of("+optpresent +edns", "Version: 0"), of("+zoneversion", ""),
 		of("+noall", "!"+clientsServer), of("+noall +answer", ""), of("+all", ""), of("+qr", ""), of("+header", ""), of("+comments", ""), of("+question", ""),
 		of("+authority", ""), of("+additional", ""), of("+opt", ""), of("+opttext", ""), of("+tsig", ""), of("+stats", ""), of("+class", ""), of("+ttl", ""),
 		of("+crypto", ""), of("+answer", ""), of("+noanswer", "ANSWER: 1"),

@@ -69,7 +69,7 @@ func (c *clients) dig(t *testing.T) {
 	)
 	at := []string{"dig", "@" + clientsServer, "+time=20", "+tries=2"}
 	c.succeeds(t, append(at, "web.corp.example", "A"), []option{
-		of("", ""), of("+tcp", "(TCP)"), of("+tcp +keepopen", ""), of("+tcp +keepalive", "TCP KEEPALIVE: 10.0 secs"), of("+keepalive", ""),
+		of("", ""), of("+tcp", "(TCP)"), of("+tcp +keepopen", ""), of("+tcp +keepalive", "KEEPALIVE: 10.0 secs"), of("+keepalive", ""),
 		of("+dnssec", "flags: do"), of("+nsid", "server-01.corp.example"), of("+cookie", "(good)"), of("+nocookie", "!COOKIE"),
 		of("+cookie=0123456789abcdef00112233445566778899aabbccddeeff", "(good)|BADCOOKIE, retrying"),
 		of("+cookie=0123456789abcdef00112233445566778899aabbccddeeff +nobadcookie", "BADCOOKIE|(good)"),

@@ -377,6 +377,11 @@ func startClient(t *testing.T, ask func(context.Context) string) *client {
 // ask returns the name of the host that answers at an address, "" for none.
 func ask(ctx context.Context, ns, addr string) string { return askFor(ctx, ns, addr, "web on ") }
 
+// askOnce is ask for a client that makes no second attempt, and so has to allow for a busy machine.
+func askOnce(ctx context.Context, ns, addr string) string {
+	return askWithin(ctx, ns, addr, "web on ", 5*time.Second)
+}
+
 // askFor is ask for a server that writes its name after a prefix.
 func askFor(ctx context.Context, ns, addr, prefix string) string {
 	return askWithin(ctx, ns, addr, prefix, 30*time.Millisecond)

@@ -181,21 +181,18 @@ func connect(network, address string) error {
 func (p *postfix) startDovecot(t *testing.T) {
 	t.Helper()
 	p.write(t, "users", "murakumo:{PLAIN}"+accountPassword+"::::::\n")
-	conf := p.write(t, "dovecot.conf", fmt.Sprintf(`protocols =
+	conf := p.write(t, "dovecot.conf", fmt.Sprintf(`dovecot_config_version = 2.4.0
+dovecot_storage_version = 2.4.0
+protocols =
 base_dir = %[1]s/dovecot
 state_dir = %[1]s/dovecot
 log_path = %[1]s/log
 ssl = no
-disable_plaintext_auth = no
+auth_allow_cleartext = yes
 auth_mechanisms = plain login cram-md5 scram-sha-1 scram-sha-256
 auth_failure_delay = 0
-passdb {
-  driver = passwd-file
-  args = username_format=%%u %[1]s/users
-}
-userdb {
-  driver = static
-  args = uid=65534 gid=65534 home=/nonexistent
+passdb passwd-file {
+  passwd_file_path = %[1]s/users
 }
 service auth {
   unix_listener %[1]s/auth {

@@ -5,7 +5,7 @@ galaxy_info:
   license: MIT
   min_ansible_version: "2.14"
   platforms:
-    - {name: Debian, versions: [bookworm]}
+    - {name: Debian, versions: [bookworm, trixie]}
     - {name: Ubuntu, versions: [jammy]}
     - {name: EL, versions: ["9"]}
 dependencies: []
