@@ -96,7 +96,8 @@ func runParts(chosen []part) error {
 // runInSandbox runs the steps of a part. It returns their last line, which is the result.
 func runInSandbox(p part) (result string, err error) {
 	var output strings.Builder
-	cmd := exec.Command("test/sandbox/run", "go", "run", "./test/soak", p.name)
+	command := p.inSandbox("go", "run", "./test/soak", p.name)
+	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stdout = io.MultiWriter(os.Stdout, &output)
 	cmd.Stderr = os.Stderr
 	err = cmd.Run()
@@ -107,7 +108,7 @@ func runInSandbox(p part) (result string, err error) {
 // download fills the caches with what a part needs, because the sandbox reaches no other machine.
 func download(p part) error {
 	servers := append([]string{"test/sandbox/conda"}, p.servers...)
-	for _, command := range append(slices.Clone(p.downloads), servers, []string{"test/sandbox/run", "true"}) {
+	for _, command := range append(slices.Clone(p.downloads), servers, p.inSandbox("true")) {
 		if err := execute(command...); err != nil {
 			fmt.Fprintf(os.Stderr, "soak: could not download what %s needs: %s: %v\n", p.name, strings.Join(command, " "), err)
 			return err
@@ -135,7 +136,7 @@ func runSteps(chosen []part) error {
 				fmt.Fprintf(results, "{\"LeftOut\": [%q]}\n", s.server+" (needs micromamba)")
 				continue
 			}
-			fmt.Println("test/sandbox/run env MURAKUMO_SOAK=true RAPID_SEED=0", forShell(s.command()))
+			fmt.Println(forShell(p.inSandbox("env", "MURAKUMO_SOAK=true", "RAPID_SEED=0")), forShell(s.command()))
 			if execute(slices.Concat(env, s.command())...) != nil {
 				failures++
 			}

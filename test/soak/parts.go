@@ -13,7 +13,7 @@ var (
 	morePackages = words("env MORE_PACKAGES=true test/sandbox/run true")
 	releases     = words("internal/testkit/compat/download")
 	mysql        = words("mysql-server=8.4")
-	otherServers = words("mysql-server=8.4 postgresql=17 valkey-server=9")
+	otherServers = words("mysql-server=8.4 postgresql=18 valkey-server=9")
 )
 
 var (
@@ -45,7 +45,7 @@ var (
 // parts has the parts in the order in which make soak runs them. CONTRIBUTING.md says which of them a change concerns.
 var parts = []part{
 	{
-		name: "servers", summary: "the drivers with servers that Debian lacks: MySQL 8.4, Valkey 9, PostgreSQL 17",
+		name: "servers", summary: "the drivers with servers that Debian lacks: MySQL 8.4, Valkey 9, PostgreSQL 18",
 		servers: otherServers,
 		steps: []step{
 			{packages: words("./internal/database/mysql ./internal/database/postgres"), only: words("TestServersOfMySQL TestCatalogOfMySQL TestHalfTransactionOfMySQL TestCloneOfMySQL TestSyncedSlots TestCostOfSyncedRelayLog TestBinaryLogIsGone")},
@@ -189,6 +189,8 @@ var parts = []part{
 		downloads: [][]string{words("test/sandbox/guest")},
 		steps:     []step{{packages: words("./test/e2e/guests"), flags: words("-v")}},
 	},
+	serversOf("debian-12", "bookworm", "Debian 12"),
+	serversOf("newest", "sid", "Debian unstable, and the newest PostgreSQL that Debian has"),
 	faultsOf("postgresql", "PostgreSQL", words("-faults 40 -hard")),
 	faultsOf("mariadb", "MariaDB", words("-faults 40 -hard")),
 	faultsOf("mysql", "MySQL", words("-faults 24 -hard"), mysql...),
@@ -206,6 +208,19 @@ const databaseMutants = "^(database|mysql|program|redis)$"
 
 // versionTests are the tests of the driver that depend on the version of PostgreSQL.
 var versionTests = words("TestCatalog TestConfirm TestCrash TestCursorOnReplica TestNeeds TestSlotAtLowestLevel TestSyncedSlots TestLimits TestLimitsOfCopy TestLockedCatalog TestOverrides TestServers TestStuckShutdown TestStrangers TestWALIsGone TestWraparound")
+
+// serversOf returns the part that tests the drivers, the README and the set-ups with the servers of another suite of Debian.
+func serversOf(name, suite, system string) part {
+	drivers := words("./internal/database/postgres ./internal/database/mysql ./internal/database/redis ./internal/database/dbreport")
+	return part{
+		name: name, summary: "the drivers and the set-up guides with the servers of " + system, suite: suite,
+		steps: []step{
+			{packages: drivers, usualSizes: true, flags: words("-p 3 -parallel 4")},
+			{packages: words("./internal/database/postgres"), only: words("TestCursorOnReplica TestSlotAtLowestLevel")},
+			{packages: guides, only: words("TestReadme TestInstall TestSetUp"), subtests: "^(PostgreSQL|MariaDB|Redis)$", flags: words("-parallel 3")},
+		},
+	}
+}
 
 // faultsOf returns the part with the random faults of one product. Each run has other seeds, so several runs add up.
 func faultsOf(name, product string, flags []string, servers ...string) part {

@@ -55,7 +55,7 @@ func (s step) hasFolder(folder string) bool {
 
 func (s step) runs(folder, test string) bool {
 	chosen := s.only == nil || slices.Contains(s.only, test)
-	return s.hasFolder(folder) && chosen && !slices.Contains(s.except, test)
+	return !s.usualSizes && s.hasFolder(folder) && chosen && !slices.Contains(s.except, test)
 }
 
 func allSteps() (steps []step) {

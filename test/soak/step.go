@@ -13,10 +13,20 @@ import (
 type part struct {
 	name      string
 	summary   string
+	suite     string     // of Debian, if it is not the one of make test
 	downloads [][]string // commands that run before the sandbox is entered
 	servers   []string   // from conda-forge, such as postgresql=13
 	steps     []step
 	leavesOut []string // what its tests leave out on each machine, because other parts have it
+}
+
+// inSandbox returns the command that runs a command in the sandbox of the part.
+func (p part) inSandbox(command ...string) []string {
+	command = append([]string{"test/sandbox/run"}, command...)
+	if p.suite == "" {
+		return command
+	}
+	return append([]string{"env", "DEBIAN_SUITE=" + p.suite}, command...)
 }
 
 // step is one run of go test, or one other program.
@@ -28,6 +38,8 @@ type step struct {
 	flags    []string
 	race     bool
 	server   string // one of the part's servers, without which the step is left out
+
+	usualSizes bool // the tests run as in make test, without the long ones
 
 	program []string // instead of go test
 }
@@ -41,6 +53,9 @@ func (s step) command() []string {
 	command := []string{"go", "run", "./test/gotest", "-vet=off", "-count=1", "-timeout", "1h"}
 	if s.race {
 		command = slices.Concat([]string{"env", "CGO_ENABLED=1"}, command, []string{"-race"})
+	}
+	if s.usualSizes {
+		command = append([]string{"env", "MURAKUMO_SOAK="}, command...)
 	}
 	command = append(command, s.packages...)
 	switch {

@@ -39,7 +39,7 @@
 //
 // # The hosts
 //
-// They are Debian 12 with Murakumo and all servers installed, and none started. They reach no package mirror, so a page names
+// They are the Debian of the sandbox, with Murakumo and all servers installed, and none started. They reach no package mirror, so a page names
 // its packages in the text. All hosts share /backup, and see the servers in needs.Cache.
 // ssh HOST COMMAND and sudo [-u USER] COMMAND are stand-ins without other options. site.useSSH puts the real ones in their place.
 // site.addSubnet boots hosts in a further site, 30 ms away, which can be cut off or lose its power.

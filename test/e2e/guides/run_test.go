@@ -61,6 +61,7 @@ func (s *site) run(page, heading string) (steps []step) {
 		}
 		replacer := strings.NewReplacer(s.replacements...)
 		c.Text, c.Output = replacer.Replace(c.Text), replacer.Replace(c.Output)
+		c.Output = s.ownPostgres.Replace(c.Output)
 		for _, h := range s.hostsOf(c.Prompt, findPrimary) {
 			steps = append(steps, h.follow(page, c))
 		}

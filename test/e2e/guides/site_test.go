@@ -68,6 +68,9 @@ type site struct {
 
 	explained bool
 
+	// ownPostgres replaces the version of PostgreSQL in the paths and units of pages and tests with the version of the hosts.
+	ownPostgres *strings.Replacer
+
 	roles        map[string][]*host
 	replacements []string
 	hooks        map[string]func()
@@ -91,6 +94,7 @@ func newSite(t *testing.T, servers int) *site {
 	t.Helper()
 	needs.Root(t)
 	s := &site{t: t, begin: time.Now(), roles: map[string][]*host{}, hooks: map[string]func(){}}
+	s.ownPostgres = postgresPaths(needs.PostgresVersion(t))
 	s.first = &subnet{lan: container.NewSwitch(t, "10.0.0.99/24")}
 	s.shared = []container.Folder{{From: t.TempDir(), To: "/backup"}, {From: t.TempDir(), To: "/run/site"}, {From: needs.Cache, To: needs.Cache}}
 	s.must(os.Chmod(s.shared[0].From, 0o777|os.ModeSticky))
@@ -99,6 +103,11 @@ func newSite(t *testing.T, servers int) *site {
 		s.cluster = append(s.cluster, s.host(fmt.Sprintf("server-%02d", i+1)))
 	}
 	return s
+}
+
+// postgresPaths returns what replaces the paths and units of Debian 13's PostgreSQL, which the pages show, with another version's.
+func postgresPaths(version string) *strings.Replacer {
+	return strings.NewReplacer("postgresql/17", "postgresql/"+version, "17-main", version+"-main")
 }
 
 func (s *site) must(err error) {
@@ -224,7 +233,7 @@ func (h *host) powerOn() {
 
 // try runs a script of the test, and returns what it prints.
 func (h *host) try(script string) (string, error) {
-	out, err := h.Command("bash", "-ec", "cd /; "+script).CombinedOutput()
+	out, err := h.Command("bash", "-ec", "cd /; "+h.site.ownPostgres.Replace(script)).CombinedOutput()
 	return string(out), err
 }
 
