@@ -15,8 +15,7 @@ TESTENV = env PATH="$$($(GO) env GOROOT)/bin:$$PATH" CGO_ENABLED=0 GOFLAGS='-tri
 RAPID_SEED = $(if $(MURAKUMO_SOAK),0,1)
 
 # go test with a short report. -count=1, because the cache of results does not know the machine.
-# The time limit is for the simulation, which needs 4 minutes of CPU time, and gets only what the servers leave.
-# Under the race detector it needs about 20, all on one CPU.
+# The time limit is for the simulation, which gets only the CPU time that the servers leave.
 GOTEST   = $(TESTENV) go run ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,30m)
 RACETEST = $(TESTENV) CGO_ENABLED=1 go run -race ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,45m) -race
 UNITS    = $$($(GO) list ./... | grep -v -e /test/e2e -e /test/mutants)
@@ -46,8 +45,8 @@ quick: format
 deps: toolchain
 	@$(if $(SANDBOX),$(SANDBOX) true,$(MAKE) --no-print-directory tools)
 
-.PHONY: test unit e2e
-test unit e2e: toolchain
+.PHONY: test unit e2e takeovers
+test unit e2e takeovers: toolchain
 	@$(INSIDE) results GOALS=$@-parts
 
 # Runs all GOALS, also after a failure. The last lines name the failed tests, and what was left out.
@@ -58,7 +57,7 @@ results:
 
 # Two lanes. Servers and daemons have time limits, so they are never at a disadvantage: first those of the end-to-end
 # tests, then the others. What only computes gets the CPU time that they leave.
-.PHONY: test-parts unit-parts e2e-parts servers plain-tests computing
+.PHONY: test-parts unit-parts e2e-parts takeovers-parts servers plain-tests computing
 COMPUTING = $(addprefix ./internal/,database/rules testkit/sim cluster/arbiter) ./test/architecture ./test/mutants
 test-parts: servers computing
 servers: compile
@@ -68,13 +67,19 @@ unit-parts: plain-tests computing
 e2e-parts: compile last-release
 	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
 	@status=0; $(GOTEST) -parallel 10 -p 2 $$($(GO) list ./test/e2e/... | grep /test/e2e/) || status=1; \
-	  $(GOTEST) -parallel 10 ./test/e2e && exit $$status
+	  echo '{"LeftOut": ["random faults of databases and a night on real hosts (make takeovers)"]}' >>$$TEST_RESULTS; \
+	  $(GOTEST) -parallel 10 -skip '$(TAKEOVERS)' ./test/e2e && exit $$status
+# The models, the simulation and the tests of the drivers tell the same stories. So make test leaves these to CI.
+TAKEOVERS = ^(TestPostgres|TestMariaDB|TestNight)$$
+takeovers-parts: compile
+	@test -n '$(MURAKUMO_SANDBOX)' || { echo 'The end-to-end tests need root on Debian.' >&2; exit 1; }
+	@$(GOTEST) -parallel 10 -run '$(TAKEOVERS)' ./test/e2e
 # The databases take longest, so they begin first.
 plain-tests: compile
 	@$(GOTEST) -p 5 -parallel 4 $(filter-out $(COMPUTING:./%=murakumo/%),$(shell $(GO) list ./internal/database/... ./... | grep -v /test/e2e))
 computing: compile
-	@nice -n 5 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS
-	@nice -n 5 $(GOTEST) -p 2 $(COMPUTING)
+	@status=0; nice -n 5 $(GOTEST) -p 2 $(COMPUTING) || status=1; \
+	  nice -n 5 $(MAKE) check || echo '{"Failed": ["make check"]}' >>$$TEST_RESULTS; exit $$status
 
 # The short tests again, under the race detector, for which all libraries are compiled a second time. It sees the packages
 # of the daemon that start goroutines. It runs on one CPU: otherwise it crashes now and then in a bubble of
