@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // RunningServer is the main process of a database server on this host.
@@ -30,11 +31,23 @@ func RunningServers(mark string, programs ...string) (all []RunningServer) {
 		}
 		data, _ := os.Readlink(dir + "/cwd") // it may have ended
 		d := &Dir{Path: data, Programs: programs}
-		if d.Owns(pid) && !d.Owns(parentOf(pid)) && Exists(filepath.Join(data, mark)) {
+		isMainProcess := d.Owns(pid) && !d.Owns(parentOf(pid))
+		if isMainProcess && Exists(filepath.Join(data, mark)) && runsAsOwner(dir+"/status", data) {
 			all = append(all, RunningServer{PID: pid, Data: data, Program: program, User: userOf(dir + "/status")})
 		}
 	}
 	return all
+}
+
+// runsAsOwner reports whether the status file of a process shows the owner of the data, or root. Any user can
+// start a program with a server's name in a readable directory, and init would put that program into a unit.
+func runsAsOwner(statusFile, data string) bool {
+	info, err := os.Stat(data)
+	if err != nil {
+		return false
+	}
+	uid := statusField(statusFile, "Uid")
+	return uid == "0" || uid == fmt.Sprint(info.Sys().(*syscall.Stat_t).Uid)
 }
 
 // ProgramOf returns the path of the executable of a process, or "" if it has ended.
