@@ -53,7 +53,7 @@ func optionIn(command []string, name string) (value string) {
 		case strings.ReplaceAll(key, "_", "-") != "--"+name:
 		case isAttached:
 			value = attached
-		case i+1 < len(command):
+		case i+1 < len(command) && !strings.HasPrefix(command[i+1], "--"):
 			value = command[i+1]
 		}
 	}
@@ -114,7 +114,13 @@ func (o options) existing() (files []string) {
 	return slices.Compact(files)
 }
 
-// expectSameStart returns an error unless the next start by a unit gives the files, the socket and the port
+// locationOptions say where a server has its data and its clients, and which groups of its option files it reads.
+var locationOptions = []string{
+	"socket", "port", "defaults-group-suffix", "log-bin", "log-bin-index", "relay-log", "relay-log-index", "aria-log-dir-path",
+	"innodb-data-home-dir", "innodb-data-file-path", "innodb-directories", "innodb-log-group-home-dir", "innodb-undo-directory",
+}
+
+// expectSameStart returns an error unless the next start by a unit gives the option files and the locations
 // that the server with this process has now. Its data are the same, or there would be no installation.
 func (inst installation) expectSameStart(ctx context.Context, unit string, pid int) error {
 	command := commandOf(pid)
@@ -147,9 +153,9 @@ func (inst installation) expectSameStart(ctx context.Context, unit string, pid i
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"socket", "port"} {
+	for _, name := range locationOptions {
 		if value := optionIn(command, name); value != "" && value != settings[name] && !datadir.IsSame(value, settings[name]) {
-			return differs("--"+name+"="+shell.Shown(value), "with "+shell.Shown(settings[name]))
+			return differs("--"+name+"="+shell.Shown(value), "without that value")
 		}
 	}
 	return nil

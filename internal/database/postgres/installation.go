@@ -124,7 +124,7 @@ var versionNumber = regexp.MustCompile(`^[0-9.]{1,5}`)
 func locate(host fs.FS, dataOf func(installation) string, data, unit string) (installation, error) {
 	unit = strings.TrimSuffix(unit, ".service")
 	h, all := installation{config: data}, installed(host, unit)
-	named := slices.DeleteFunc(slices.Clone(all), func(h installation) bool { return h.unit != unit })
+	named := slices.DeleteFunc(slices.Clone(all), func(h installation) bool { return h.unit != unit || !h.showsConfig(host) })
 	likely := slices.DeleteFunc(slices.Clone(all), func(h installation) bool { return h.data != data })
 	for _, other := range slices.Concat(named, likely, all) { // each call of dataOf starts a program
 		if other.unit == unit || dataOf(other) == data {
@@ -157,6 +157,13 @@ func locate(host fs.FS, dataOf func(installation) string, data, unit string) (in
 		return h, notInstalled.With(problem.None{}).Err()
 	}
 	return h, versionMissing.With(dataVersion{Path: data, Version: h.version}).Err()
+}
+
+// showsConfig reports whether the configuration of the installation is known. A unit can name only the data, and
+// leave it to Debian's programs to find their configuration.
+func (h installation) showsConfig(host fs.FS) bool {
+	_, err := fs.Stat(host, inside(h.configFile()))
+	return err == nil || h.namesConfigFile
 }
 
 // inside returns a path in the form of fs.FS.

@@ -43,6 +43,7 @@ const (
 	// Units of murakumo init and of administrators.
 	ownUnits = `/etc/systemd/system/postgresql-db.service: [Service]; ExecStart=/usr/lib/postgresql/15/bin/postgres -D /data/patroni
 /etc/systemd/system/pg.service: [Service]; ExecStart=/usr/lib/postgresql/15/bin/postgres -D /var/lib/postgresql/15/main -c config_file=/srv/conf/postgresql.conf
+/etc/systemd/system/wrapper.service: [Service]; Environment=PGDATA=/var/lib/postgresql/15/main; ExecStart=/usr/bin/pg_ctlcluster 15 main start
 `
 	// The packages of the distribution.
 	fedora = `/usr/lib/systemd/system/postgresql.service: [Service]; Type=notify; Environment=PG_OOM_ADJUST_VALUE=0; Environment=PGDATA=/var/lib/pgsql/data; ExecStart=/usr/bin/postgres -D ${PGDATA}
@@ -61,6 +62,7 @@ func TestLocate(t *testing.T) {
 		{"a unit of the administrator", redhat + "/srv/own/PG_VERSION: 16", "/srv/own", "pg", "/usr/pgsql-16/bin /srv/own pg "},
 		{"a unit of init", ownUnits + debian, "/data/patroni", "", "/usr/lib/postgresql/15/bin /data/patroni postgresql-db "},
 		{"a named unit with the package's data", ownUnits + debian, "/var/lib/postgresql/15/main", "pg.service", "/usr/lib/postgresql/15/bin /srv/conf pg "},
+		{"a named unit that leaves it to Debian", ownUnits + debian, "/var/lib/postgresql/15/main", "wrapper", "/usr/lib/postgresql/15/bin /etc/postgresql/15/main wrapper main"},
 		{"Fedora, with a second server", fedora, "/srv/second", "postgresql@second", "/usr/bin /srv/second postgresql@second "},
 		{"a folder that no unit has", redhat, "/var/lib/pgsql/data", "", "/usr/pgsql-17/bin /var/lib/pgsql/data  "},
 		{"another version", debian + "/srv/old/PG_VERSION: 13", "/srv/old", "", "the data in /srv/old are those of PostgreSQL 13, which is not installed on this host: install the server package of that version"},

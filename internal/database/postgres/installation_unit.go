@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
+	"murakumo/internal/host/systemd"
 	"murakumo/internal/lib/shell"
 )
 
@@ -45,6 +46,9 @@ func (c *session) layout(ctx context.Context) (readings, error) {
 func (h installation) expectSameStart(ctx context.Context, pid int, has readings) error {
 	if service.IsStartedBy(ctx, h.unit, pid) {
 		return nil
+	}
+	if h.isUnitOpaque && systemd.UnitOf(pid) == h.unit+".service" {
+		return nil // the unit has started it through a script, so it is not the main process
 	}
 	if h.isUnitOpaque {
 		return fmt.Errorf("the unit %s has not started this server, and its files do not show that it would: "+

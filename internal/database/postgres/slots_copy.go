@@ -193,7 +193,10 @@ func (sc *slotCopier) runRound(ctx context.Context) error {
 	queued := sc.copies.clonePending()
 	errs = append(errs, sc.queueMissing(ctx, p, timeline, onPrimary, here))
 	if sc.copies.hasPendingBeyond(queued) {
-		errs = append(errs, c.leaveLowerLevelBehind(ctx, p))
+		if err := c.leaveLowerLevelBehind(ctx, p); err != nil {
+			sc.copies.replace(timeline, onPrimary, nil) // so the next round tries again
+			return errors.Join(append(errs, err)...)
+		}
 	}
 	return errors.Join(append(errs, sc.requestRestart(ctx, c, p))...)
 }
