@@ -39,19 +39,20 @@ func (r *randomRound) healing() time.Duration { return r.healed.Sub(r.faultsEnde
 // verdict returns the broken rules that fail the test, and those that a busy machine can explain.
 func (r *randomRound) verdict() (broken, excused []string) {
 	broken = r.brokenPromises()
+	isQuiet := needs.Soak() && r.stall < harmfulStall // then a daemon that stands still is itself at fault
 	for i, c := range r.changes {
 		rule := r.brokenByChange(r.changes[:i], c)
 		if rule == "" {
 			continue
 		}
 		text := fmt.Sprintf("%s: %s %s", rule, timeOfDay(c.at), c)
-		if r.followsStandstill(c.at) {
+		if !isQuiet && r.followsStandstill(c.at) {
 			excused = append(excused, text)
 		} else {
 			broken = append(broken, text)
 		}
 	}
-	if needs.Soak() && r.stall < harmfulStall {
+	if isQuiet {
 		return append(broken, r.brokenTimes()...), excused
 	}
 	return broken, append(excused, r.brokenTimes()...)
@@ -302,6 +303,7 @@ func TestRandomVerdict(t *testing.T) {
 		}
 		fault := &mishap{mishapKind: kind, host: &mixedHost{host: &host{name: "h1"}}, began: second(1), ended: second(10)}
 		r := &randomRound{mishaps: []*mishap{fault}, faultsEnded: fault.ended, healed: second(20), changes: kernels.takeChanges()}
+		r.stall = harmfulStall // the machine is busy
 		r.standstills = []standstill{{Span: judge.Span{From: second(40), To: second(41)}}}
 		broken, _ := r.verdict()
 		if got := ruleNames(broken); got != test.want {

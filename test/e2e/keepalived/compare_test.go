@@ -19,7 +19,7 @@ vrrp_script parent {
     user root
 }
 vrrp_script standby {
-    script /bin/false
+    script /usr/bin/false
     timeout 30
     user root
 }
