@@ -14,13 +14,14 @@ import (
 // untestedSeries returns the series that a host reports as untested, or "".
 func untestedSeries(t *testing.T, server, version string) string {
 	t.Helper()
-	for _, p := range Problems("db", Host{Examined: Examination{Server: server, Version: version}}) {
-		if p.Code != untested.Code || p.Severity != problem.Info {
-			t.Fatalf("%s %s: %+v", server, version, p)
-		}
-		return p.Arguments["series"]
+	found := Problems("db", Host{Examined: Examination{Server: server, Version: version}})
+	if len(found) == 0 {
+		return ""
 	}
-	return ""
+	if len(found) > 1 || found[0].Code != untested.Code || found[0].Severity != problem.Info {
+		t.Fatalf("%s %s: %+v", server, version, found)
+	}
+	return found[0].Arguments["series"]
 }
 
 func TestUntestedVersion(t *testing.T) {

@@ -31,7 +31,7 @@ var (
 	noIncludeDir = problem.DefineFault[optionFiles](problem.FaultRow{
 		Code: "mysql-no-includedir", Title: "the server reads no directory that could have the daemon's option file",
 		Reason: "{product} reads no directory with option files",
-		Remedy: `Add the line "!includedir /etc/my.cnf.d" to one of {files}`,
+		Remedy: `Make the directory /etc/my.cnf.d, and add the line "!includedir /etc/my.cnf.d" to one of {files}`,
 	})
 	unreadableOptions = problem.DefineFault[deniedPaths](problem.FaultRow{
 		Code: "mysql-unreadable-options", Title: "the user of the server may not read its option files",

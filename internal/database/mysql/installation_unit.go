@@ -135,7 +135,8 @@ func (inst installation) expectSameStart(ctx context.Context, unit string, pid i
 		return nil
 	}
 	differs := func(now, next string) error {
-		return fmt.Errorf("the server runs with %s, but the unit %s would start it %s: move its settings into %s, and start it with that unit",
+		return fmt.Errorf("the server runs with %s, but the unit %s would start it %s: "+
+			"move its settings into %s, restart it without other options, and run this command again",
 			now, shell.Word(unit), next, shell.Shown(include))
 	}
 	now, next := has.existing(), inst.readOptions().existing()
