@@ -71,13 +71,19 @@ func (l lines) add(format string, args ...any) { l[fmt.Sprintf(format, args...)]
 var settings = regexp.MustCompile(`\.(ttl|weight|port|interval|timeout)$`)
 
 // growing are lists whose length depends on time and on how busy the machine is.
-var growing = regexp.MustCompile(`\.(events|findings|heard)$`)
+var growing = regexp.MustCompile(`\.(events|findings|heard|not_ready)$`)
+
+// momentary are values that depend on the boot of the machine, or on the moment of the request.
+var momentary = regexp.MustCompile(`\.(boot|lately|starting)$`)
 
 // sentences are texts for people, even if they have one word only.
 var sentences = regexp.MustCompile(`\.(text|why|error|remedy)$`)
 
 // fact adds a value, and its type in case that the value is not always the same.
 func (l lines) fact(path string, value any) {
+	if momentary.MatchString(path) {
+		return
+	}
 	switch v := value.(type) {
 	case map[string]any:
 		for key, value := range v {
