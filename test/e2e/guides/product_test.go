@@ -21,6 +21,7 @@ type product struct {
 
 	conda   string // the folder in needs.Cache with its programs, if Debian lacks them
 	install string // on each host: what the package does
+	client  string // on the client, before its first connection
 	fill    string // on server-01: it has served the application, with the rows 1, 2 and 3
 
 	// On the client, at the virtual IP and with a password:
@@ -61,6 +62,7 @@ var mariaDB = product{
 var mySQL = product{
 	name: "MySQL", page: mariaDB.page, service: "db", conda: "mysql-server-8.4",
 	setUp:   []string{"With MySQL", "3. Start Murakumo", "4. Make server-01 the primary", "5. Clone the replicas", "6. Point your clients at the new address"},
+	client:  `printf '[client]\nssl_verify_server_cert = 0\n' >/etc/my.cnf`, // MariaDB's client would refuse the certificate that MySQL makes
 	replace: []string{"KILL mariadb", "KILL mysql", "MariaDB crashed on server-02: signal 9 (SIGKILL).", "… on server-02…"},
 	install: `programs=` + needs.Cache + `/mysql-server-8.4
 		rm -r /usr/sbin/mariadbd /var/lib/mysql/* /etc/mysql/*; ln -sf $programs/bin/mysqld /usr/sbin/mysqld; mkdir /etc/mysql/mysql.conf.d
@@ -109,6 +111,9 @@ func (s *site) install(p product) {
 	}
 	for _, h := range s.cluster {
 		h.sh(p.install)
+	}
+	if p.client != "" {
+		s.host("client").sh(p.client)
 	}
 	s.cluster[0].sh(p.fill)
 }
