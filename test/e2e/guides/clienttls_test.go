@@ -55,8 +55,6 @@ func TestClientTLS(t *testing.T) {
 		s.runAll(clientTLS, "1. Restart with the certificates", "2. Verify, and require TLS")
 		s.verifyWith(verifyingMariaDB, mariadb)
 		s.expectFailover(func() { s.primary().sh("systemctl kill --signal=KILL mariadb") })
-		s.running(s.primary())[0].sh("mrkmctl rebuild db") // the copy logs in at the primary's socket
-		s.finish()
 		s.expectRefusals(verifyingMariaDB)
 		s.expectRenewal(verifyingMariaDB, "3. Renew")
 	})
