@@ -119,9 +119,9 @@ func (s *site) cluster(p product, debs map[string]string) *lan {
 	}
 	init := "murakumo init --service db --vip 10.0.0.100/24 --voters 10.0.0.1,10.0.0.2,10.0.0.3 " + p.option
 	s.sh(first, init)
-	key := strings.TrimSpace(s.sh(first, "cat /etc/murakumo.key"))
+	keys := strings.Join(strings.Fields(s.sh(first, "cat /etc/murakumo.key /etc/murakumo-db.key")), " ")
 	for _, h := range l.hosts[1:] {
-		s.sh(h, "echo "+key+" | "+init+" --join 10.0.0.1")
+		s.sh(h, `printf "%s\n" `+keys+" | "+init+" --join 10.0.0.1 --database-key")
 	}
 	s.wait(first, "the table is there", p.create)
 	s.wait(first, "its data are chosen", "mrkmctl --adopt db | grep 'is the primary'")
