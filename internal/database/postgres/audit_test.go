@@ -27,9 +27,10 @@ func TestAudit(t *testing.T) {
 		}
 	}
 	odd := quoteName("a`b' $(c);\n\"d\\")
-	run("postgres", "CREATE DATABASE shop", "CREATE ROLE careful", "CREATE ROLE "+odd, `CREATE ROLE "user"`,
+	oddRole := strings.ReplaceAll(odd, "\n", "\t") // since version 19, the name of a role has no line break
+	run("postgres", "CREATE DATABASE shop", "CREATE ROLE careful", "CREATE ROLE "+oddRole, `CREATE ROLE "user"`,
 		"ALTER ROLE careful SET synchronous_commit = 'ON'", "ALTER ROLE careful IN DATABASE shop SET synchronous_commit = remote_apply",
-		"ALTER ROLE "+odd+" SET synchronous_commit = off", `ALTER ROLE "user" IN DATABASE shop SET synchronous_commit = 'Local'`,
+		"ALTER ROLE "+oddRole+" SET synchronous_commit = off", `ALTER ROLE "user" IN DATABASE shop SET synchronous_commit = 'Local'`,
 		"ALTER DATABASE shop SET synchronous_commit = remote_write", "ALTER ROLE ALL SET synchronous_commit = 0")
 	run("shop", "CREATE TABLE public.good (n int)", "CREATE UNLOGGED TABLE public.cache (n serial PRIMARY KEY)", "CREATE UNLOGGED TABLE public."+odd+" ()")
 
