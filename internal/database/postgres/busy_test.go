@@ -38,6 +38,17 @@ func await(t *testing.T, h *servertest.Host, query string) {
 	}
 }
 
+// promotionAwaitsCheckpointer reports whether the server of a host ends a promotion only when each of its
+// processes has answered, as PostgreSQL does since version 19.
+func promotionAwaitsCheckpointer(t *testing.T, h *servertest.Host) bool {
+	t.Helper()
+	answer, err := h.SQL("SELECT (current_setting('server_version_num')::int >= 190000)::text")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer == "true"
+}
+
 // TestBusyServers has takeovers at moments at which PostgreSQL is busy with something else.
 func TestBusyServers(t *testing.T) {
 	t.Parallel()
@@ -97,6 +108,9 @@ func TestBusyServers(t *testing.T) {
 	}
 	c.AwaitSettled(0)
 
+	if promotionAwaitsCheckpointer(t, second) {
+		return
+	}
 	t.Log("the checkpointer of the next primary waits for a disk")
 	for _, h := range c.Hosts {
 		h.Stop()

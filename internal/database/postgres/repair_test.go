@@ -266,7 +266,9 @@ func TestShortPromotion(t *testing.T) {
 		n.Timeline = r.Timeline + 5
 		n.Lineage.Promotions = append(slices.Clip(n.Lineage.Promotions), rules.Promotion{Timeline: n.Timeline, From: r.Position})
 	})
-	server.signalAll(t, "checkpointer", syscall.SIGSTOP)
+	if !promotionAwaitsCheckpointer(t, second) {
+		server.signalAll(t, "checkpointer", syscall.SIGSTOP)
+	}
 	if err := server.Promote(t.Context(), r.Timeline+5, both); err != nil {
 		t.Fatal(err)
 	}
