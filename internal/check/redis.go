@@ -5,12 +5,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"murakumo/internal/check/expr"
+	"murakumo/internal/lib/resp"
 )
 
 // maxReply limits a reply of Redis. INFO replication has a line of about 80 bytes for
@@ -86,8 +85,7 @@ func parseRedisRole(info, keys string) (replication, error) {
 	}
 }
 
-// redisClient implements as much of RESP 2 as the checks need:
-// https://redis.io/docs/latest/develop/reference/protocol-spec
+// redisClient sends the commands of a check to Redis or to a Sentinel.
 type redisClient struct {
 	ctx context.Context
 	w   io.Writer
@@ -130,12 +128,8 @@ func (c *redisClient) first(command own, args ...string) (string, error) {
 }
 
 func (c *redisClient) ask(read func() (string, error), command own, args []string) (string, error) {
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", 1+len(args))
-	for _, word := range append([]string{string(command)}, args...) {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(word), word)
-	}
-	if _, err := io.WriteString(c.w, b.String()); err != nil {
+	words := append([]string{string(command)}, args...)
+	if _, err := c.w.Write(resp.Encode(words...)); err != nil {
 		return "", stepError(c.ctx, command, err)
 	}
 	reply, err := read()
@@ -147,51 +141,39 @@ func (c *redisClient) ask(read func() (string, error), command own, args []strin
 
 var errNoList = errors.New("the reply is empty")
 
+// readFirst reads the first entry of a list.
 func (c *redisClient) readFirst() (string, error) {
-	if kind, _ := c.r.Peek(1); string(kind) != "*" {
-		_, err := c.readReply()
-		return "", cmp.Or[error](err, failf("the reply is no list"))
-	}
-	line, err := c.r.ReadSlice('\n')
-	if err != nil {
-		return "", err
-	}
-	if n, _ := strconv.Atoi(strings.TrimSpace(string(line[1:]))); n < 1 {
+	v, err := resp.Read(c.r, maxReply)
+	switch {
+	case v.Kind == resp.Array && v.Length > 0:
+		return c.readReply()
+	case v.Kind == resp.Array, v.Kind == resp.NullArray:
 		return "", ownError(errNoList)
 	}
-	return c.readReply()
+	_, err = redisText(v, err)
+	return "", cmp.Or[error](err, failf("the reply is no list"))
 }
 
-func (c *redisClient) readReply() (string, error) {
-	line, err := c.r.ReadSlice('\n')
-	foreign := failf("the reply is not from a Redis server").quoting(line)
+func (c *redisClient) readReply() (string, error) { return redisText(resp.Read(c.r, maxReply)) }
+
+// redisText returns the string that [resp.Read] has read, or the failure for any other result.
+func redisText(v resp.Value, err error) (string, error) {
+	foreign := failf("the reply is not from a Redis server").quoting([]byte(v.Line))
+	tooLong, isTooLong := errors.AsType[resp.TooLongError](err)
+	endsWithinLine := err == io.EOF && v.Line != ""
 	switch {
-	case err == bufio.ErrBufferFull || err == io.EOF && len(line) > 0:
+	case isTooLong:
+		return "", failf("the reply has %d bytes, expected at most %d", tooLong.Size, maxReply)
+	case err == resp.ErrMalformed, endsWithinLine:
 		return "", foreign
 	case err != nil:
 		return "", err
+	case v.Kind == resp.Refusal:
+		return "", redisError(v.Text)
+	case v.Kind != resp.String:
+		return "", foreign
 	}
-	rest := strings.TrimRight(string(line[1:]), "\r\n")
-	switch line[0] {
-	case '+':
-		return rest, nil
-	case '-':
-		return "", redisError(rest)
-	case '$':
-		n, err := strconv.Atoi(rest)
-		if err != nil || n < 0 {
-			return "", foreign
-		}
-		if n > maxReply {
-			return "", failf("the reply has %d bytes, expected at most %d", n, maxReply)
-		}
-		b := make([]byte, n+2)
-		if _, err := io.ReadFull(c.r, b); err != nil {
-			return "", err
-		}
-		return string(b[:n]), nil
-	}
-	return "", foreign
+	return v.Text, nil
 }
 
 // redisCodes are the first words of errors. Redis has them in place of numbers.

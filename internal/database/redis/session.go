@@ -9,14 +9,14 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"murakumo/internal/lib/resp"
 )
 
-// This file implements as much of RESP 2 as the calls need:
-// https://redis.io/docs/latest/develop/reference/protocol-spec
+// This file has the connection to a server, with the limits on what the server sends.
 
 const (
 	// maxReceived limits all responses of a connection together. A poll has 5 kB, and 80 bytes for
@@ -38,13 +38,7 @@ var (
 type command []string
 
 // encode returns the command as a client sends it, and as a primary passes it on.
-func (c command) encode() []byte {
-	out := fmt.Appendf(nil, "*%d\r\n", len(c))
-	for _, word := range c {
-		out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(word), word)
-	}
-	return out
-}
+func (c command) encode() []byte { return resp.Encode(c...) }
 
 // reply is the response to a command.
 type reply struct {
@@ -234,7 +228,7 @@ func (conn *session) query(commands ...command) ([]reply, error) {
 		return replies, nil
 	case conn.ctx.Err() != nil:
 		return nil, fmt.Errorf("the Redis server does not respond to %s: %w", commands[0][0], context.Cause(conn.ctx))
-	case err == errNotRedis, err == bufio.ErrBufferFull:
+	case err == errNotRedis:
 		return nil, errNotRedis
 	}
 	return nil, errClosed
@@ -257,35 +251,25 @@ func firstRefusal(replies []reply) error {
 }
 
 // read reads the response to a command. depth is how many levels of arrays it may have.
-func (conn *session) read(c command, depth int) (r reply, err error) {
-	line, err := conn.in.ReadSlice('\n')
-	if err != nil {
-		return r, err
-	}
-	kind := line[0]
-	text := strings.TrimRight(string(line[1:]), "\r\n")
-	n, notNumber := strconv.Atoi(text)
+func (conn *session) read(c command, depth int) (reply, error) {
+	v, err := resp.Read(conn.in, maxReceived/2)
+	_, isTooLong := errors.AsType[resp.TooLongError](err)
 	switch {
-	case kind == '+', kind == ':':
-		return reply{text: text}, nil
-	case kind == '-':
-		return reply{err: refusalOf(c, text)}, nil
-	case notNumber != nil:
-	case n == -1 && (kind == '$' || kind == '*'):
-		return r, nil
-	case kind == '$' && 0 <= n && n <= maxReceived/2:
-		value := make([]byte, n+len("\r\n"))
-		_, err := io.ReadFull(conn.in, value)
-		return reply{text: string(value[:n])}, err
-	case kind == '*' && depth > 0:
-		return conn.readArray(c, n, depth)
+	case isTooLong, err == resp.ErrMalformed:
+		return reply{}, errNotRedis
+	case err != nil:
+		return reply{}, err
+	case v.Kind == resp.Refusal:
+		return reply{err: refusalOf(c, v.Text)}, nil
+	case v.Kind == resp.Array:
+		return conn.readArray(c, v.Length, depth)
 	}
-	return r, errNotRedis
+	return reply{text: v.Text}, nil
 }
 
 // readArray reads n elements. It returns the last element, with the first refusal among them.
 func (conn *session) readArray(c command, n, depth int) (r reply, err error) {
-	if n < 0 || n > maxElements {
+	if depth == 0 || n > maxElements {
 		return r, errNotRedis
 	}
 	for ; n > 0 && err == nil; n-- {
