@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"murakumo/internal/check/expr"
+	"murakumo/internal/lib/procstat"
 )
 
 func init() { newProbe["process_check"] = processes.check }
@@ -56,9 +57,12 @@ func (p *processFiles) check(c expr.Call) Probe {
 }
 
 // isLiving reports whether /proc/PID/stat belongs to a process with this name that is no zombie.
-func isLiving(stat, name string) bool {
-	begin, end := strings.IndexByte(stat, '('), strings.LastIndexByte(stat, ')')
-	return begin >= 0 && end > begin && stat[begin+1:end] == name && !strings.HasPrefix(stat[end:], ") Z")
+func isLiving(text, name string) bool {
+	if !strings.Contains(text, name) { // each check looks at each process, and parsing costs more
+		return false
+	}
+	stat, err := procstat.Parse(text)
+	return err == nil && stat.Name == name && !stat.IsZombie
 }
 
 // isCommand reports whether /proc/PID/cmdline has these words.

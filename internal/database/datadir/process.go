@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -10,6 +9,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"murakumo/internal/lib/procstat"
 )
 
 // killTimeout is how long the kernel may take to end what was killed.
@@ -40,9 +41,8 @@ func (d *Dir) owns(data string, pid int) bool {
 	if !slices.Contains(d.Programs, filepath.Base(ProgramOf(pid))) {
 		return false
 	}
-	state, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	after := state[bytes.LastIndexByte(state, ')')+1:] // the process chooses its name, which comes before
-	return !bytes.HasPrefix(after, []byte(" Z"))
+	stat, _ := procstat.Read(pid)
+	return !stat.IsZombie
 }
 
 // hasOtherOwner reports whether a file or a process belongs to a user other than the owner. It

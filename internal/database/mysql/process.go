@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/service"
 	"murakumo/internal/host/systemd"
+	"murakumo/internal/lib/procstat"
 )
 
 // process finds, starts and stops the server's process.
@@ -53,12 +53,11 @@ func (p *process) find() (pid int, running bool) {
 // have the same ID.
 func (p *process) runID() string {
 	pid, running := p.find()
-	state, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	after := string(state[bytes.LastIndexByte(state, ')')+1:]) // the name of the program comes before
-	if words := strings.Fields(after); running && err == nil && len(words) > 19 {
-		return fmt.Sprintf("%d-%s", pid, words[19])
+	stat, err := procstat.Read(pid)
+	if !running || err != nil {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("%d-%d", pid, stat.Started/procstat.Tick)
 }
 
 // hasLostSocket reports whether a connection has failed because the file of the Unix socket is gone, on

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -14,6 +13,7 @@ import (
 
 	"murakumo/internal/lib/netio"
 	"murakumo/internal/lib/ports"
+	"murakumo/internal/lib/procstat"
 )
 
 // process is the process of the server, as the kernel identifies it. A pid file is never read: the
@@ -25,9 +25,6 @@ type process struct {
 	started time.Duration // since the boot
 	exiting bool          // it ends, or is a zombie
 }
-
-// tick is the unit of times in /proc.
-const tick = 10 * time.Millisecond
 
 func sinceBoot() time.Duration {
 	var now unix.Timespec
@@ -96,21 +93,16 @@ func openProcess(pid int) (p process, err error) {
 		return p, err
 	}
 	status, statusErr := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	stat, statErr := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	stat, statErr := procstat.Read(pid)
 	_, uid, _ := strings.Cut(string(status), "\nUid:")
 	_, uidErr := fmt.Sscan(uid, &p.uid)
-	const flags, startTime = 6, 19 // among the fields after the name, which the process chooses
-	const pfExiting = 4
-	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if errors.Join(statusErr, statErr, uidErr) != nil || len(fields) <= startTime {
+	if errors.Join(statusErr, statErr, uidErr) != nil {
 		p.Release()
 		return process{}, fmt.Errorf("process %d has ended", pid)
 	}
 	p.name, _, _ = strings.Cut(strings.TrimPrefix(string(status), "Name:\t"), "\n")
-	ticks, _ := parseNumber(fields[startTime])
-	p.started = time.Duration(ticks) * tick
-	bits, _ := parseNumber(fields[flags])
-	p.exiting = bits&pfExiting != 0
+	p.started = stat.Started
+	p.exiting = stat.IsExiting
 	return p, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/lib/procstat"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -397,7 +398,7 @@ func TestCrashesFullOfClients(t *testing.T) {
 			}
 		}
 		r.kill()
-		for next := sinceBoot() + 2*tick; sinceBoot() < next; { // the kernel rounds the time of a start down
+		for next := sinceBoot() + 2*procstat.Tick; sinceBoot() < next; { // the kernel rounds the time of a start down
 			runtime.Gosched()
 		}
 		r.start()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/lib/procstat"
 )
 
 // This file finds out whether a server that accepts no connection has a process. The pid comes from the
@@ -87,7 +88,7 @@ func (w *runWatch) provesAbsence() bool {
 		if !bytes.Contains(name, []byte("server")) { // not redis-cli or an exporter
 			continue
 		}
-		if r := runOf(pid); r != (run{}) && r.started+tick > respondedAt {
+		if r := runOf(pid); r != (run{}) && r.started+procstat.Tick > respondedAt {
 			return false
 		}
 	}

@@ -1,13 +1,14 @@
 package hook
 
 import (
-	"bytes"
 	"context"
 	"os"
 	"path/filepath"
 	"strconv"
 	"syscall"
 	"time"
+
+	"murakumo/internal/lib/procstat"
 )
 
 // orphanPoll is how often ReapOrphans looks for zombies. One zombie costs only a
@@ -54,20 +55,12 @@ func reapOrphans(ctx context.Context, interval time.Duration) {
 // zombieChildren returns the children of this process that have ended and have not
 // been waited for.
 func zombieChildren() (pids []int) {
-	stats, _ := filepath.Glob("/proc/[0-9]*/stat") // fails only for a wrong pattern
-	self := []byte(strconv.Itoa(os.Getpid()))
-	for _, path := range stats {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			continue // the process is gone
-		}
-		// The format is "pid (name) state ppid …"; the name may contain ")".
-		end := bytes.LastIndexByte(text, ')')
-		f := bytes.Fields(text[end+1:])
-		if len(f) < 2 || string(f[0]) != "Z" || !bytes.Equal(f[1], self) {
-			continue
-		}
-		if pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path))); err == nil {
+	self := os.Getpid()
+	dirs, _ := filepath.Glob("/proc/[0-9]*") // fails only for a wrong pattern
+	for _, dir := range dirs {
+		pid, _ := strconv.Atoi(filepath.Base(dir))
+		stat, _ := procstat.Read(pid) // the process may be gone
+		if stat.IsZombie && stat.Parent == self {
 			pids = append(pids, pid)
 		}
 	}
