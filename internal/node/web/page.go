@@ -24,15 +24,12 @@ var files embed.FS
 
 // Node is what the page shows. Methods without a context do not block.
 type Node interface {
+	control.StatusSource
 	View() *catalog.View
 	Proxies() []control.Proxy
 	Version() string
-	// Assess returns what is wrong with the cluster. It takes half a second at most.
-	Assess(ctx context.Context) doctor.Assessment
 	Why(ctx context.Context, alias string) (why.Answer, error)
 	Chronicle(ctx context.Context) why.Chronicle
-	// Databases takes half a second at most.
-	Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database
 	// Survey makes all hosts measure, and asks no cloud.
 	Survey(ctx context.Context) (doctor.Diagnosis, error)
 }

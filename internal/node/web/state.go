@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -108,11 +107,7 @@ type node struct {
 
 // stateOf returns what the page shows now.
 func stateOf(ctx context.Context, n Node) state {
-	var databases map[netip.Addr]map[string]*why.Database
-	var asking sync.WaitGroup
-	asking.Go(func() { databases = n.Databases(ctx) })
-	a := n.Assess(ctx)
-	asking.Wait()
+	a, databases := control.AskForStatus(ctx, n)
 	s := state{Version: n.Version(), Problems: a.Findings(), Services: []service{}, Proxies: append([]control.Proxy{}, n.Proxies()...)}
 	s.Now, s.Verdict, s.Listeners = time.Now(), a.Verdict(), listenersOf(a)
 	var remedies []string
@@ -134,32 +129,44 @@ func stateOf(ctx context.Context, n Node) state {
 	slices.SortStableFunc(s.Hosts, func(a, b host) int { return cmp.Compare(slices.Index(order, a.Status), slices.Index(order, b.Status)) })
 	s.Omitted = max(0, len(a.Services)-maxServices)
 	for _, of := range a.Services[:len(a.Services)-s.Omitted] {
-		card := service{
-			Name: of.Name, Down: of.State == availability.Down,
-			Nodes: []node{}, Single: of.HasDuty(), Failover: of.IfActiveDies(),
-			Level: a.ServiceLevel(of), Addresses: of.Addresses(), Exclusive: of.IsExclusive(),
-		}
-		card.standing = standingOf(a.Standing(availability.OfService(of.Name)))
-		if card.Down {
-			card.Problem = "no host serves it"
-		} else if of.HasNoStandby() {
-			card.Problem = "no standby"
-		}
-		if next, found := of.Next(); found && of.HasDuty() && !of.OutOfTouch {
-			card.Next, card.Doubtful = next.Label(), next.Readiness != roster.Ready
-		}
-		for _, h := range of.Ignored {
-			card.Ignored = append(card.Ignored, h.Label())
-		}
-		for _, c := range of.Candidates {
-			unhealthy := c.IsAlive() && c.Role == roster.Active && !c.Healthy
-			card.Database = cmp.Or(card.Database, a.Member(c.Address).Facts.Standings[of.Name].Kind)
-			data := databases[c.Address][of.Name]
-			card.Nodes = append(card.Nodes, node{c.Label(), c.Word(), unhealthy, data, databaseOf(data)})
-		}
-		s.Services = append(s.Services, card)
+		s.Services = append(s.Services, cardOf(a, of, control.ServiceStatusOf(a, of, databases)))
 	}
 	return s
+}
+
+// cardOf returns the status of a service with the details that only the page shows.
+func cardOf(a doctor.Assessment, of doctor.Service, status control.ServiceStatus) service {
+	card := service{
+		Name:      status.Name,
+		Down:      status.Availability == availability.Down,
+		Nodes:     []node{},
+		Level:     status.Level,
+		standing:  standingOf(a.Standing(availability.OfService(of.Name))),
+		Addresses: status.Addresses,
+		Exclusive: of.IsExclusive(),
+		Single:    of.HasDuty(),
+		Failover:  status.Failover,
+	}
+	if card.Down {
+		card.Problem = "no host serves it"
+	} else if of.HasNoStandby() {
+		card.Problem = "no standby"
+	}
+	// The status names only a ready standby. The page also names one that would probably fail.
+	if next, found := of.Next(); found && of.HasDuty() && !of.OutOfTouch {
+		card.Next = next.Label()
+		card.Doubtful = next.Readiness != roster.Ready
+	}
+	for _, h := range of.Ignored {
+		card.Ignored = append(card.Ignored, h.Label())
+	}
+	for i, c := range of.Candidates {
+		part := status.Hosts[i]
+		unhealthy := c.IsAlive() && c.Role == roster.Active && !c.Healthy
+		card.Database = cmp.Or(card.Database, a.Member(c.Address).Facts.Standings[of.Name].Kind)
+		card.Nodes = append(card.Nodes, node{part.Name, part.State, unhealthy, part.Database, databaseOf(part.Database)})
+	}
+	return card
 }
 
 // databaseOf returns what a host has of a replicated database; "" for nil.

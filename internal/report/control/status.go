@@ -111,26 +111,46 @@ type HostStatus struct {
 	Needed []doctor.Outlook `json:"needed,omitempty"`
 }
 
+// ServiceStatusOf returns the status of a service. Its Hosts are in the order of the candidates.
+// databases are by host and alias.
+func ServiceStatusOf(a doctor.Assessment, of doctor.Service, databases map[netip.Addr]map[string]*why.Database) ServiceStatus {
+	level := a.ServiceLevel(of)
+	service := ServiceStatus{
+		Name:         of.Name,
+		Level:        level,
+		State:        serviceState(of, level),
+		Availability: of.State,
+		Isolated:     of.Vacant && of.State == availability.Unknown && !of.OutOfTouch,
+		Addresses:    of.Addresses(),
+		Active:       []string{},
+		Hosts:        []Part{},
+		Failover:     of.IfActiveDies(),
+	}
+	if next, found := of.Standby(); found && of.HasDuty() && !of.OutOfTouch {
+		service.Next = next.Label()
+	}
+	for _, c := range of.Candidates {
+		service.Hosts = append(service.Hosts, Part{c.Label(), c.Word(), c.IsAlive() && c.IsWell(), databases[c.Address][of.Name]})
+		if c.HasDuty() {
+			service.Active = append(service.Active, c.Label())
+		}
+	}
+	return service
+}
+
 // StatusOf returns the status of a cluster. databases are by host and alias.
 func StatusOf(a doctor.Assessment, databases map[netip.Addr]map[string]*why.Database, proxies []Proxy) Status {
 	s := Status{Verdict: a.Verdict(), Services: []ServiceStatus{}, Listeners: []ListenerStatus{}, Hosts: []HostStatus{}}
 	parts := map[netip.Addr][]roster.Candidate{}
 	active := map[netip.Addr][]string{}
 	for _, of := range a.Services {
-		service := ServiceStatus{Name: of.Name, Level: a.ServiceLevel(of), Addresses: of.Addresses(), Active: []string{}, Hosts: []Part{}}
-		service.State, service.Availability = serviceState(of, service.Level), of.State
-		service.Isolated = of.Vacant && of.State == availability.Unknown && !of.OutOfTouch
-		service.Failover = of.IfActiveDies()
-		if next, found := of.Standby(); found && of.HasDuty() && !of.OutOfTouch {
-			service.Next = next.Label()
-		}
+		s.Services = append(s.Services, ServiceStatusOf(a, of, databases))
 		for _, c := range of.Candidates {
-			service.Hosts = append(service.Hosts, Part{c.Label(), c.Word(), c.IsAlive() && c.IsWell(), databases[c.Address][of.Name]})
-			if parts[c.Address] = append(parts[c.Address], c); c.HasDuty() {
-				service.Active, active[c.Address] = append(service.Active, c.Label()), append(active[c.Address], of.Name)
+			parts[c.Address] = append(parts[c.Address], c)
+			if c.HasDuty() {
+				active[c.Address] = append(active[c.Address], of.Name)
 			}
 		}
-		s.Services = append(s.Services, service)
 	}
 	others := elsewhere(a)
 	for _, p := range proxies {
@@ -184,12 +204,25 @@ func stateAt(level doctor.Level) string {
 	return "problem"
 }
 
-func (h *handler) status(_ http.ResponseWriter, r *http.Request) (any, error) {
-	var databases map[netip.Addr]map[string]*why.Database
+// StatusSource asks the hosts for what a status shows. Each method takes half a second at most.
+type StatusSource interface {
+	// Assess returns what is wrong with the cluster.
+	Assess(ctx context.Context) doctor.Assessment
+	// Databases returns what each host has of each replicated database, by host and alias.
+	Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database
+}
+
+// AskForStatus asks both questions at once, so a silent host delays the status only once.
+func AskForStatus(ctx context.Context, source StatusSource) (a doctor.Assessment, databases map[netip.Addr]map[string]*why.Database) {
 	var asking sync.WaitGroup
-	asking.Go(func() { databases = h.node.Databases(r.Context()) })
-	a := h.node.Assess(r.Context())
+	asking.Go(func() { databases = source.Databases(ctx) })
+	a = source.Assess(ctx)
 	asking.Wait()
+	return a, databases
+}
+
+func (h *handler) status(_ http.ResponseWriter, r *http.Request) (any, error) {
+	a, databases := AskForStatus(r.Context(), h.node)
 	return StatusOf(a, databases, h.node.Proxies()), nil
 }
 
