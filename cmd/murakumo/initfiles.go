@@ -17,6 +17,7 @@ import (
 	"murakumo/internal/config/setup"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/lib/wholefile"
 )
 
 // This file writes what init has decided, after it was checked.
@@ -241,14 +242,5 @@ func write(f setup.File) error {
 	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(filepath.Dir(f.Path), ".murakumo-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(temp.Name())
-	_, err = temp.WriteString(f.Text)
-	if err = errors.Join(err, temp.Chmod(f.Mode), temp.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", f.Path, err)
-	}
-	return os.Rename(temp.Name(), f.Path)
+	return wholefile.Write(f.Path, strings.NewReader(f.Text), wholefile.Options{Mode: f.Mode})
 }

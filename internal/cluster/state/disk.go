@@ -1,8 +1,8 @@
 package state
 
 import (
+	"bytes"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"murakumo/internal/lib/wholefile"
 )
 
 // The room that the state takes in advance, in bytes. A service is in it several times: with its
@@ -36,7 +38,7 @@ func (t *twinFiles) write(path string, data []byte) error {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
-		if err := syncDirectory(dir); err != nil {
+		if err := wholefile.SyncDirectory(dir); err != nil {
 			return err
 		}
 	}
@@ -58,7 +60,7 @@ func (t *twinFiles) write(path string, data []byte) error {
 		reserve(spare, room)
 	}
 	reserve(path, room)
-	err := syncDirectory(dir)
+	err := wholefile.SyncDirectory(dir)
 	t.areNamesDurable = err == nil
 	return err
 }
@@ -105,29 +107,8 @@ func isPrivate(info fs.FileInfo) bool {
 
 // Replace writes a file whole or not at all, and returns when it is durable. It writes through no link at the path.
 func Replace(path string, data []byte) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	next := path + ".new"
-	f, err := os.OpenFile(next, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|syscall.O_NOFOLLOW, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return errors.Join(err, os.Remove(next))
-	}
-	if err := os.Rename(next, path); err != nil {
-		return err
-	}
-	return syncDirectory(dir)
-}
-
-func syncDirectory(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("opening the folder to make the new name durable: %w", err)
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return wholefile.WriteDurably(path, bytes.NewReader(data), wholefile.Options{Mode: 0o600, Draft: path + ".new"})
 }

@@ -4,14 +4,15 @@ package datadir
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
 	"murakumo/internal/database"
+	"murakumo/internal/lib/wholefile"
 )
 
 // Dir is a data directory. It need not exist.
@@ -64,33 +65,33 @@ func Exists(path string) bool {
 // Write atomically replaces a file of the server.
 func (d *Dir) Write(file, text string) error {
 	owner := func() (uid, gid int) { return d.Owner.UID, d.Owner.GID }
-	return d.replaceFile(file, text, 0o600, owner, func(string) error { return nil })
+	return d.replaceFile(file, text, 0o600, owner, nil)
 }
 
-// replaceFile writes a new file, and puts it in place unless object returns an error at the last moment.
-func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int), object func(temp string) error) error {
+// draftSuffix ends the name of a file of the server that is being written.
+const draftSuffix = ".murakumo"
+
+// replaceFile writes a new file, and puts it in place unless approve returns an error at the last
+// moment. approve may be nil.
+func (d *Dir) replaceFile(file, text string, mode os.FileMode, owner func() (uid, gid int), approve func(draft string) error) error {
 	return d.Owner.In(filepath.Dir(file), func() error {
-		temp := file + ".murakumo"
-		_ = os.Remove(temp) // a daemon that was killed has left it
-		w, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-		if err != nil {
-			return err
-		}
-		_, err = w.WriteString(text)
 		uid, gid := owner()
-		err = errors.Join(err, w.Chown(uid, gid), w.Chmod(mode), fsync(w), w.Close())
-		if err != nil {
-			return fmt.Errorf("write %s: %w", file, err)
-		}
-		if err := object(temp); err != nil {
-			_ = os.Remove(temp) // otherwise the next call does
-			return err
-		}
-		if err := os.Rename(temp, file); err != nil {
-			return err
-		}
-		return syncNames(filepath.Dir(file))
+		return writeDurably(file, text, wholefile.Options{
+			Mode:    mode,
+			Owner:   &wholefile.Owner{UID: uid, GID: gid},
+			Draft:   file + draftSuffix,
+			Approve: approve,
+		})
 	})
+}
+
+// writeDurably is [wholefile.WriteDurably] with [fsync] and [syncNames].
+func writeDurably(file, text string, options wholefile.Options) error {
+	options.Sync = fsync
+	if err := wholefile.Write(file, strings.NewReader(text), options); err != nil {
+		return err
+	}
+	return syncNames(filepath.Dir(file))
 }
 
 // Rename renames a file that a program has written, within its directory. A power failure leaves no
@@ -114,13 +115,11 @@ func (d *Dir) Rename(file, name string) error {
 // CanWrite returns why Write would fail for a file, or nil.
 func (d *Dir) CanWrite(file string) error {
 	return d.Owner.In(filepath.Dir(file), func() error {
-		temp := file + ".murakumo"
-		_ = os.Remove(temp) // a daemon that was killed has left it
-		w, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		draft, err := wholefile.CreateDraft(file + draftSuffix)
 		if err != nil {
 			return err
 		}
-		return errors.Join(w.Close(), os.Remove(temp))
+		return errors.Join(draft.Close(), os.Remove(draft.Name()))
 	})
 }
 

@@ -4,14 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"murakumo/internal/database"
+	"murakumo/internal/lib/wholefile"
 )
 
 // This file bounds the number of old copies: data that a copy has set aside. The state directory has
@@ -237,28 +236,11 @@ func (d *Dir) readOldCopies() (list []oldCopy) {
 // found again.
 func (d *Dir) writeOldCopies(list []oldCopy) {
 	file := d.stateFile("old-copies")
-	temp := file + ".new"
 	text, err := json.Marshal(list)
 	if err == nil {
-		err = writeSynced(temp, text)
-	}
-	if err == nil {
-		err = errors.Join(os.Rename(temp, file), syncNames(d.StateDir))
+		err = writeDurably(file, string(text), wholefile.Options{Mode: 0o600, Draft: file + ".new"})
 	}
 	if err != nil {
 		d.Log.Warn("database: the list of old copies cannot be written, so the newest one will stay", "error", err)
 	}
-}
-
-// writeSynced writes a file of the daemon.
-func writeSynced(file string, text []byte) error {
-	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) { // a crash has left it
-		return err
-	}
-	w, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(text)
-	return errors.Join(err, fsync(w), w.Close())
 }

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"murakumo/internal/lib/wholefile"
 )
 
 // This file saves the transactions that a copy removes, so that they outlive the old data. The
@@ -35,7 +37,6 @@ func (d *Dir) SaveRemoved(prefix, extension string, write func(io.Writer) error)
 	}
 	err = d.Owner.Do(func() error {
 		temp := filepath.Join(dir, "unfinished")
-		_ = os.Remove(temp) // a daemon that was killed has left it
 		defer os.Remove(temp)
 		sum, err := writeHashed(temp, write)
 		if err != nil {
@@ -58,7 +59,7 @@ func (d *Dir) SaveRemoved(prefix, extension string, write func(io.Writer) error)
 
 // writeHashed creates and syncs a file, and returns the hash of what write has written.
 func writeHashed(file string, write func(io.Writer) error) (sum string, err error) {
-	w, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	w, err := wholefile.CreateDraft(file)
 	if err != nil {
 		return "", err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"murakumo/internal/database/datadir"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/lib/wholefile"
 )
 
 // optionFile writes the daemon's own option file. With it, the server always starts read-only,
@@ -38,13 +38,9 @@ func (f *optionFile) write() error {
 			return nil
 		}
 		// The current file can belong to root in a directory of the owner, who may only replace it.
-		next := f.install.optionFile + ".murakumo"
-		_ = os.Remove(next) // a daemon that was killed has left it
-		if err := os.WriteFile(next, []byte(text), 0o644); err != nil {
-			return err
-		}
-		// The umask may be strict, and the server runs as another user.
-		return errors.Join(os.Chmod(next, 0o644), os.Rename(next, f.install.optionFile))
+		// The server runs as another user, and has to read it.
+		options := wholefile.Options{Mode: 0o644, Draft: f.install.optionFile + ".murakumo"}
+		return wholefile.Write(f.install.optionFile, strings.NewReader(text), options)
 	}); err != nil {
 		return f.install.unwritableFault(err).Wrap(err)
 	}

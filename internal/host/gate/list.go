@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/lib/shell"
 	"murakumo/internal/lib/textfile"
 	"murakumo/internal/lib/unitname"
+	"murakumo/internal/lib/wholefile"
 )
 
 // This file reads and writes the generator, which is also the list of the units with a gate.
@@ -89,11 +90,16 @@ func (g Gates) store(program string, all []Entry) (isChanged bool, _ error) {
 	if text == "" {
 		return true, os.Remove(path)
 	}
-	draft := filepath.Join(filepath.Dir(path), ".murakumo-gate") // systemd runs no hidden file
-	if err := writeDurably(draft, text); err != nil {
+	folder := filepath.Dir(path)
+	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return false, err
 	}
-	return true, os.Rename(draft, path)
+	err := wholefile.Write(path, strings.NewReader(text), wholefile.Options{
+		Mode:  0o755,
+		Draft: filepath.Join(folder, ".murakumo-gate"), // systemd runs no hidden file
+		Sync:  (*os.File).Sync,
+	})
+	return err == nil, err
 }
 
 func scriptOf(program string, all []Entry) string {
@@ -106,16 +112,4 @@ func scriptOf(program string, all []Entry) string {
 		fmt.Fprintf(&lines, "%s%s\n", entryPrefix, data)
 	}
 	return fmt.Sprintf(script, &lines, shell.Word(program))
-}
-
-func writeDurably(path, text string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_SYNC, 0o755)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteString(text)
-	return errors.Join(err, f.Close())
 }

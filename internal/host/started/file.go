@@ -1,6 +1,7 @@
 package started
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/lib/wholefile"
 )
 
 // folder is not the one of the control socket, which systemd removes when the daemon ends.
@@ -42,8 +44,5 @@ func (f File) Write(data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".new", data, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return wholefile.Write(path, bytes.NewReader(data), wholefile.Options{Mode: 0o644, Draft: path + ".new"})
 }

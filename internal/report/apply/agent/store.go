@@ -19,6 +19,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/config/part"
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/lib/wholefile"
 	"murakumo/internal/report/apply/plan"
 	"murakumo/internal/report/control"
 )
@@ -185,32 +186,13 @@ func writeFile(path string, text []byte, a access) error {
 			return err
 		}
 	}
-	temp, err := os.CreateTemp(folder, ".murakumo-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(temp.Name())
-	_, err = temp.Write(text)
-	if err = errors.Join(err, temp.Chown(a.uid, a.gid), temp.Chmod(a.mode), temp.Sync(), temp.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	if err := os.Rename(temp.Name(), path); err != nil {
-		return err
-	}
-	return syncFolder(folder)
+	options := wholefile.Options{Mode: a.mode, Owner: &wholefile.Owner{UID: a.uid, GID: a.gid}}
+	return wholefile.WriteDurably(path, bytes.NewReader(text), options)
 }
 
 func removeFile(path string) error {
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	return syncFolder(filepath.Dir(path))
-}
-
-func syncFolder(path string) error {
-	folder, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return wholefile.SyncDirectory(filepath.Dir(path))
 }
