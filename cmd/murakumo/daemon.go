@@ -70,7 +70,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 		log.Error("cannot open the log file; the log goes to standard error", "error", err, "hint", "repair it, then reload", "problem", problem.LogFails.Code)
 	}
 	for _, w := range cfg.Warnings {
-		log.Warn("check the configuration", "warning", w)
+		log.Warn("check the configuration", "warning", w.String())
 	}
 	removePID, err := takePIDFile(cfg.WorkingDir, parent != nil, log.Warn)
 	if err != nil {

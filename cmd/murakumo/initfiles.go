@@ -103,10 +103,15 @@ func check(h setup.Host, plan setup.Plan, key setup.File, opts config.Options) (
 		}
 		opts.Flags = []config.Flag{{Key: "auth-key", Text: keyCopy.Path}}
 	}
+	withoutDir := func(p config.Problem) config.Problem {
+		p.File = strings.TrimPrefix(p.File, dir)
+		p.Message = strings.ReplaceAll(p.Message, dir, "")
+		return p
+	}
 	cfg, err := config.Load(dir+path, opts)
 	if mistakes, ok := errors.AsType[config.Errors](err); ok {
 		for i, m := range mistakes {
-			m.File, m.Message = strings.TrimPrefix(m.File, dir), strings.ReplaceAll(m.Message, dir, "")
+			m = withoutDir(m)
 			if isNew(m.File) && h.From == "" { // it was written from the command line
 				m = config.Problem{File: flagOf(m.Key), Message: m.Message}
 			}
@@ -121,10 +126,9 @@ func check(h setup.Host, plan setup.Plan, key setup.File, opts config.Options) (
 		cfg.SecretFiles[i] = strings.TrimPrefix(file, dir)
 	}
 	for i, w := range cfg.Warnings {
-		w = strings.ReplaceAll(w, dir, "")
-		file, _, _ := strings.Cut(w, ":")
-		if _, problem, found := strings.Cut(w, ": alias.vip: "); found && isNew(file) && h.From == "" {
-			return nil, config.Errors{{File: "--vip", Message: problem}} // it cannot work now
+		w = withoutDir(w)
+		if w.Key == "alias.vip" && isNew(w.File) && h.From == "" {
+			return nil, config.Errors{{File: "--vip", Message: w.Message}} // it cannot work now
 		}
 		cfg.Warnings[i] = w
 	}

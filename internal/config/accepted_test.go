@@ -27,7 +27,7 @@ func TestStartWithABrokenHook(t *testing.T) {
 	opts := testOptions()
 	opts.Starting = true
 	cfg, err := Parse("f", text, opts)
-	if err != nil || len(cfg.Warnings) != 1 || !strings.Contains(cfg.Warnings[0], "line ends of Windows") {
+	if err != nil || len(cfg.Warnings) != 1 || !strings.Contains(cfg.Warnings[0].String(), "line ends of Windows") {
 		t.Errorf("a start: %+v, %v", cfg, err)
 	}
 }
@@ -43,7 +43,7 @@ func TestMoreAliasesThanTried(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := strings.Count(strings.Join(cfg.Warnings, "\n"), "than were tried"), min(1, i+1-triedDuties); got != want {
+		if got, want := strings.Count(Errors(cfg.Warnings).Error(), "than were tried"), min(1, i+1-triedDuties); got != want {
 			t.Errorf("%d aliases: %d warnings, want %d", i+1, got, want)
 		}
 	}

@@ -36,7 +36,7 @@ func TestProgramsOfOthers(t *testing.T) {
 				}
 			case err != nil:
 				t.Errorf("%s: %s: %v", key, tc.program, err)
-			case len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], tc.warning):
+			case len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0].String(), tc.warning):
 				t.Errorf("%s: %s: warnings %q, want …%s…", key, tc.program, c.Warnings, tc.warning)
 			}
 		}

@@ -61,8 +61,8 @@ type Config struct {
 	// SecretFiles are the files that contain a secret: key files, the configuration and its parts.
 	SecretFiles []string
 	// Warnings are mistakes with which the daemon can work, such as a weak secret or a file that
-	// others can read. Each begins with its place.
-	Warnings []string
+	// others can read.
+	Warnings []Problem
 	ignored  string
 	misread  string
 	// selfChecked belongs to one of the warnings, see SelfChecked.

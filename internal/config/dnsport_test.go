@@ -35,7 +35,7 @@ func TestDNSPortChecks(t *testing.T) {
 		if got := fmt.Sprint(cfg.DNSPortChecks(isLocal)); got != c.want {
 			t.Errorf("%s%s: got %s, want %s", c.keys, c.check, got, c.want)
 		}
-		if warns := strings.Contains(strings.Join(cfg.Warnings, ""), "write port: 0"); warns != c.warns || warns != (cfg.SelfChecked() == "dns") {
+		if warns := strings.Contains(Errors(cfg.Warnings).Error(), "write port: 0"); warns != c.warns || warns != (cfg.SelfChecked() == "dns") {
 			t.Errorf("%s%s: the warnings are %q", c.keys, c.check, cfg.Warnings)
 		}
 	}

@@ -127,7 +127,7 @@ func TestInitScriptCannotSetDaemon(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 	c, err := Parse("f", []byte(inline(minimal, "echo working-dir: /srv/x")), opts)
-	if err != nil || !slices.ContainsFunc(c.Warnings, func(w string) bool { return strings.Contains(w, "use another folder") }) {
+	if err != nil || !slices.ContainsFunc(c.Warnings, func(w Problem) bool { return strings.Contains(w.Message, "use another folder") }) {
 		t.Errorf("got %+v, %v", c, err)
 	}
 }

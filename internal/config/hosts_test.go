@@ -33,7 +33,7 @@ func TestHostsThatOthersCanWrite(t *testing.T) {
 		if loadErr != nil {
 			t.Fatal(loadErr)
 		}
-		warnings := strings.Join(c.Warnings, "\n")
+		warnings := Errors(c.Warnings).Error()
 		if want == "" && (err != nil || warnings != "") || !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(warnings, want) {
 			t.Errorf("%04o: %v, and at the start %q", mode, err, warnings)
 		}

@@ -245,7 +245,7 @@ func TestInitScriptThatLeavesAProcessBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.MaxIPNum != 7 || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "f:3:14: init-script: left a process behind") {
+	if c.MaxIPNum != 7 || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0].String(), "f:3:14: init-script: left a process behind") {
 		t.Errorf("got %d and %q", c.MaxIPNum, c.Warnings)
 	}
 	// The process still runs, because it reads the pipe.

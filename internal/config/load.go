@@ -220,7 +220,7 @@ func (l *loader) load(src *tree.Source, mode fs.FileMode) (*Config, error) {
 	if err := l.Errors(); err != nil {
 		if l.Warn != nil {
 			for _, w := range l.Warnings() {
-				l.Warn(w)
+				l.Warn(w.String())
 			}
 		}
 		return nil, err

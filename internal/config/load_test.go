@@ -50,7 +50,7 @@ func TestLoad(t *testing.T) {
 			if got.Path != path || got.AuthKeys[0] != "0123456789abcdef" {
 				t.Errorf("got %q and %q", got.Path, got.AuthKeys)
 			}
-			all := strings.Join(got.Warnings, "\n")
+			all := Errors(got.Warnings).Error()
 			if c.warning == "" && all != "" || !strings.Contains(all, c.warning) || len(got.Warnings) > 1 {
 				t.Errorf("got the warnings %q, want %q", got.Warnings, c.warning)
 			}
@@ -133,7 +133,7 @@ func TestLoadWhatAnotherUserOwns(t *testing.T) {
 				t.Errorf("the script ran: %t, and %v, want %q", missing == nil, err, c.want)
 			}
 			cfg, err := Load(path, Options{Lstat: lstat})
-			if c.isWarning && (err != nil || !strings.Contains(strings.Join(cfg.Warnings, "\n"), c.want)) || !c.isWarning && (err != nil) != (c.want != "") {
+			if c.isWarning && (err != nil || !strings.Contains(Errors(cfg.Warnings).Error(), c.want)) || !c.isWarning && (err != nil) != (c.want != "") {
 				t.Errorf("mrkmctl configtest: %v", err)
 			}
 		})

@@ -30,7 +30,7 @@ func TestMisread(t *testing.T) {
 			t.Errorf("%s\nstops a start: %v", file, failed)
 			continue
 		}
-		if started.Misread() != err.Error() || !strings.Contains(strings.Join(started.Warnings, "\n"), err.Error()) {
+		if started.Misread() != err.Error() || !strings.Contains(Errors(started.Warnings).Error(), err.Error()) {
 			t.Errorf("%s\na start reports %q, and warns of %q", file, started.Misread(), started.Warnings)
 		}
 		opts.Starting, opts.Running = false, true

@@ -27,7 +27,7 @@ func loadParts(t *testing.T, files map[string]string) (*Config, string) {
 	if err != nil {
 		return nil, strings.ReplaceAll(err.Error(), dir+"/", "")
 	}
-	return cfg, strings.ReplaceAll(strings.Join(cfg.Warnings, "\n"), dir+"/", "")
+	return cfg, strings.ReplaceAll(Errors(cfg.Warnings).Error(), dir+"/", "")
 }
 
 const base = "auth-key: 0123456789abcdef\nhost: 10.0.0.1, server-01\n"

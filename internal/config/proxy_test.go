@@ -64,7 +64,7 @@ func wantWarning(t *testing.T, file []byte, opts Options, want string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Warnings) != min(len(want), 1) || !strings.Contains(strings.Join(got.Warnings, ""), want) {
+	if len(got.Warnings) != min(len(want), 1) || !strings.Contains(Errors(got.Warnings).Error(), want) {
 		t.Errorf("%s: got the warnings %q, want %q", file, got.Warnings, want)
 	}
 }
@@ -129,7 +129,7 @@ func TestListenersInACircle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := strings.Join(c.Warnings, "\n") // others depend on the addresses of this machine
+		got := Errors(c.Warnings).Error() // others depend on the addresses of this machine
 		if strings.Count(got, circle) != min(len(want), 1) || !strings.Contains(got, want) {
 			t.Errorf("%s: got the warnings %q, want %q", listeners, got, want)
 		}

@@ -39,7 +39,7 @@ func TestSecretFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		warns := strings.Contains(strings.Join(cfg.Warnings, "\n"), "chmod o-r "+path)
+		warns := strings.Contains(Errors(cfg.Warnings).Error(), "chmod o-r "+path)
 		if warns != secret || slices.Contains(cfg.SecretFiles, path) != secret || !slices.Contains(cfg.SecretFiles, key) {
 			t.Errorf("%s: files %q, warnings %q", text, cfg.SecretFiles, cfg.Warnings)
 		}

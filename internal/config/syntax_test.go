@@ -161,7 +161,7 @@ func TestSecretsStayHidden(t *testing.T) {
 		}
 	}
 	c, err := Parse("f", []byte("host: 10.0.0.1\nauth-key: "+secret), testOptions())
-	if err != nil || len(c.Warnings) == 0 || strings.Contains(strings.Join(c.Warnings, ""), secret) {
+	if err != nil || len(c.Warnings) == 0 || strings.Contains(Errors(c.Warnings).Error(), secret) {
 		t.Errorf("%v %v", c, err)
 	}
 }

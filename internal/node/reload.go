@@ -155,7 +155,7 @@ func (c *Core) take(file *config.Config) error {
 	}
 
 	for _, w := range next.Warnings {
-		c.log.Warn("check the configuration", "warning", w)
+		c.log.Warn("check the configuration", "warning", w.String())
 	}
 	changes := config.Diff(now, next)
 	keys := make([]string, len(changes))

@@ -256,12 +256,11 @@ func (r *Report) Errors() error {
 }
 
 // Warnings returns the warnings in order.
-func (r *Report) Warnings() []string {
-	var texts []string
-	for _, p := range sorted(r.warnings) {
-		texts = append(texts, p.String())
+func (r *Report) Warnings() []Problem {
+	if len(r.warnings) == 0 {
+		return nil
 	}
-	return texts
+	return sorted(r.warnings)
 }
 
 func sorted(list []found) []Problem {

@@ -32,11 +32,13 @@ func testConfig(c *call) error {
 	if err != nil {
 		return err
 	}
-	if path == c.program.Config {
-		cfg.Warnings = append(cfg.Warnings, c.restartNotes(cfg)...)
-	}
 	for _, w := range cfg.Warnings {
-		c.note("warning: " + w)
+		c.note("warning: " + w.String())
+	}
+	if path == c.program.Config {
+		for _, text := range c.restartNotes(cfg) {
+			c.note("warning: " + text)
+		}
 	}
 	return c.print("Syntax OK\n")
 }

@@ -103,7 +103,7 @@ func TestFiles(t *testing.T) {
 			if !tr.Blocked() { // otherwise it is not written
 				t.Errorf("%v\n%s", err, tr.Text)
 			}
-		} else if warnings := strings.Join(cfg.Warnings, "\n"); strings.Contains(warnings, "$") {
+		} else if warnings := config.Errors(cfg.Warnings).Error(); strings.Contains(warnings, "$") {
 			t.Errorf("the program wrote that itself: %s", warnings)
 		}
 		archive.Files = append(archive.Files, txtar.File{Name: "murakumo.yml", Data: []byte(tr.Text)}, txtar.File{Name: "remarks", Data: []byte(told.String())})

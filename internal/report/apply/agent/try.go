@@ -285,14 +285,14 @@ func ownAddresses(c *config.Config, texts map[string][]byte) []netip.Addr {
 }
 
 // newWarnings returns those that the host did not have. Their places do not count, because lines move.
-func newWarnings(now, next *config.Config) []string {
-	withoutPlace := func(warning string) string {
-		_, text, _ := strings.Cut(warning, ": ")
-		return text
+func newWarnings(now, next *config.Config) (texts []string) {
+	for _, w := range next.Warnings {
+		isSame := func(old config.Problem) bool { return old.Key == w.Key && old.Message == w.Message }
+		if !slices.ContainsFunc(now.Warnings, isSame) {
+			texts = append(texts, w.String())
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(next.Warnings), func(w string) bool {
-		return slices.ContainsFunc(now.Warnings, func(old string) bool { return withoutPlace(old) == withoutPlace(w) })
-	})
+	return texts
 }
 
 // belongsToRoot reports whether a file does. Otherwise the daemon runs as its owner, who may also own programs.
