@@ -168,6 +168,10 @@ func (all Faults) mergeInto(text string) string {
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
+// HasRemedy reports whether a fault has a remedy. People then read Besides of the row in place of
+// its Remedy.
+func (all Faults) HasRemedy() bool { return all.remedies() != nil }
+
 // remedies returns the remedies of the faults that have one, each once.
 func (all Faults) remedies() (remedies []string) {
 	for _, f := range all {

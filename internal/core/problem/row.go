@@ -73,6 +73,9 @@ type Row struct {
 	Journaled bool `json:"-"`
 	// NotedAtOnce reports that one look is enough for the journal, because finding the problem takes a test of its own.
 	NotedAtOnce bool `json:"-"`
+	// NamesUnitLog reports that Remedy refers to the log of the argument Unit. On the host of that
+	// unit, mrkmctl why shows the end of the log.
+	NamesUnitLog bool `json:"-"`
 	// Alert is the Prometheus alert that has the problem. MurakumoProblem leaves it out while that
 	// alert is pending or fires.
 	Alert string `json:"-"`

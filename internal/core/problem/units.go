@@ -21,6 +21,7 @@ func (p Problem) InUnit(unit string) Problem {
 	p.Arguments = maps.Clone(p.Arguments)
 	p.Arguments["unit"], p.Arguments["name"] = unit, string(shell.Word(unit))
 	p.Remedy = "Read why {unit} has ended, on {host}: journalctl -e -u {name}. " + p.Remedy
+	p.NamesUnitLog = true
 	return p
 }
 
@@ -44,7 +45,8 @@ var (
 		Code: "unit-down", Kind: KindService, Severity: Critical, Clients: AllClients, NoticedLate: true,
 		Explains: OfClientChecks,
 		Title:    "the unit {unit} of {alias} is not active on {host}", Reason: "{detail}", // its process may run during a start
-		Remedy: "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnitLog,
+		Remedy:       "It is started again. If it keeps failing and a standby is ready, the service moves. " + seeUnitLog,
+		NamesUnitLog: true,
 	})
 	UnitDisplaced = UnitDown.If("the file no longer has the unit", Row{
 		Remedy: "Murakumo does not start it, because the file no longer has it. Correct units there, then run systemctl reload murakumo.",
@@ -63,7 +65,8 @@ var (
 	UnitKeepsDying = Define[Unit](Row{
 		Code: "unit-keeps-dying", Kind: KindService, Severity: Warning, Clients: SomeClients, Journaled: true,
 		Title: "the unit {unit} of {alias} keeps dying on {host}", Reason: "it runs again, but not yet for longer than the last time",
-		Remedy: "This ends when it does, or when a client-check succeeds. " + seeUnitLog,
+		Remedy:       "This ends when it does, or when a client-check succeeds. " + seeUnitLog,
+		NamesUnitLog: true,
 	})
 	// UnitsUnproven carries an outage over a takeover. It is left out while a client check succeeds.
 	UnitsUnproven = Define[AliasDetail](Row{
@@ -129,7 +132,8 @@ var (
 	UnitOnStandby = Define[Unit](Row{
 		Code: "unit-on-standby", Kind: KindService, Severity: Warning, Lasts: time.Minute, NotedAtOnce: true,
 		Title: "the unit {unit} of {alias} was found running on {host}, which is not active", Reason: "Murakumo stops it there",
-		Remedy: "If it is a shared disk, check its file system. Find out what has started it: journalctl -e -u {name}",
+		Remedy:       "If it is a shared disk, check its file system. Find out what has started it: journalctl -e -u {name}",
+		NamesUnitLog: true,
 	})
 	StrayStays = Define[Unit](Row{
 		Code: "unit-stays-on-standby", Kind: KindService, Severity: Critical, Effect: Stops, Explains: []Code{UnitOnStandby.Code},

@@ -15,12 +15,13 @@ type Variant struct {
 
 var variants []Variant
 
-// If returns the row with the Remedy, Besides and TryMove of words, and with its Title and Reason if it has them.
-// It is for variables of packages, as [Define] is.
+// If returns the row with the Remedy, Besides, TryMove and NamesUnitLog of words, and with its Title
+// and Reason if it has them. It is for variables of packages, as [Define] is.
 func (t Typed[A]) If(condition string, words Row) Typed[A] {
 	expectArguments(t.Code, words.Title+words.Reason+words.Remedy+words.Besides, append(argumentNames(reflect.TypeFor[A]()), "host"))
 	t.Title, t.Reason, t.TryMove = cmp.Or(words.Title, t.Title), cmp.Or(words.Reason, t.Reason), words.TryMove
 	t.Remedy, t.Besides = t.withEnd(words.Remedy), t.withEnd(words.Besides)
+	t.NamesUnitLog = words.NamesUnitLog
 	variants = append(variants, Variant{t.Row, condition})
 	return t
 }
@@ -34,6 +35,7 @@ func (r Row) Variants() []Variant {
 func (p Problem) As(variant Row) Problem {
 	p.Title, p.Reason = variant.Title, variant.Reason
 	p.Remedy, p.Besides, p.TryMove = variant.Remedy, variant.Besides, variant.TryMove
+	p.NamesUnitLog = variant.NamesUnitLog
 	return p
 }
 

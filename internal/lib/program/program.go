@@ -37,10 +37,13 @@ const maxLinks = 40
 type UnsafeError struct {
 	Program string // the program or file, as it was named
 	Why     string // which file or folder, which users, and what to do
+	// isAboutProgram reports that Why has no subject, because the fault is in Program itself and not
+	// on its path.
+	isAboutProgram bool
 }
 
 func (e *UnsafeError) Error() string {
-	if strings.HasPrefix(e.Why, "is ") || strings.HasPrefix(e.Why, "belongs ") {
+	if e.isAboutProgram {
 		return fmt.Sprintf("%q %s", e.Program, e.Why)
 	}
 	return fmt.Sprintf("%q: %s", e.Program, e.Why)
@@ -123,7 +126,8 @@ func (r Rules) Check(file string) error {
 func (r Rules) checkMode(file string, info fs.FileInfo) error {
 	perm := info.Mode().Perm()
 	unsafe := func(users string) error {
-		return &UnsafeError{file, fmt.Sprintf("is writable by %s (mode %04o), who could run anything through it%s", users, perm, r.Repair("chmod go-w", file))}
+		why := fmt.Sprintf("is writable by %s (mode %04o), who could run anything through it%s", users, perm, r.Repair("chmod go-w", file))
+		return &UnsafeError{Program: file, Why: why, isAboutProgram: true}
 	}
 	switch {
 	case perm&0o002 != 0:
@@ -145,7 +149,8 @@ func (r Rules) CheckFile(file string) error {
 	}
 	perm := info.Mode().Perm()
 	unsafe := func(users string, command shell.Trusted) error {
-		return &UnsafeError{file, fmt.Sprintf("is writable by %s (mode %04o), so another user could change what the daemon does%s", users, perm, r.Repair(command, file))}
+		why := fmt.Sprintf("is writable by %s (mode %04o), so another user could change what the daemon does%s", users, perm, r.Repair(command, file))
+		return &UnsafeError{Program: file, Why: why, isAboutProgram: true}
 	}
 	gid := groupID(info)
 	switch {
@@ -261,10 +266,10 @@ func (r Rules) checkFolder(file, dir string, info fs.FileInfo) error {
 	switch sticky := info.Mode()&fs.ModeSticky != 0; {
 	case sticky:
 	case perm&0o002 != 0:
-		return &UnsafeError{file, writable("others", "chmod o-w")}
+		return &UnsafeError{Program: file, Why: writable("others", "chmod o-w")}
 	case perm&0o020 != 0 && groupID(info) != 0:
 		if why := writable("its group", "chmod g-w"); r.Refuse(GroupFolder, why) {
-			return &UnsafeError{file, why}
+			return &UnsafeError{Program: file, Why: why}
 		}
 	}
 	return r.checkOwner(file, dir, info)
@@ -282,7 +287,7 @@ func (r Rules) checkOwner(file, part string, info fs.FileInfo) error {
 		why = fmt.Sprintf("%s belongs to user %d, who could put something else in its place%s", shell.Shown(part), uid, r.Repair("chown -h root", part))
 	}
 	if r.Refuse(OtherOwner, why) {
-		return &UnsafeError{file, why}
+		return &UnsafeError{Program: file, Why: why, isAboutProgram: part == file}
 	}
 	return nil
 }

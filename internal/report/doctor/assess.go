@@ -192,6 +192,7 @@ type fault struct {
 	// prolonged are the services that are down for another cause, and stay down because of it.
 	prolonged  []string
 	endsOutage bool     // its remedy does
+	deniesMove bool     // its remedy says that it began on another host
 	endsName   bool     // it has left its alias without a host
 	isTested   bool     // it is the lack of a listener that the client check of its alias tests
 	misled     []string // the exposed services that have a ready standby, which a failover would not choose

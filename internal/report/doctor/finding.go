@@ -45,7 +45,11 @@ type Finding struct {
 	EndsOutage bool `json:"ends_outage,omitempty"`
 	// Later reports, of a cause in a verdict, that the remedy of an earlier one is the next step.
 	Later bool `json:"later,omitempty"`
+	// NamesUnitLog reports that its remedy refers to the log of the unit in its arguments. Only the
+	// host of that unit knows this.
+	NamesUnitLog bool `json:"-"`
 
+	deniesMove  bool // its remedy says that the fault began on another host
 	isSecondary bool // it has not begun an outage, and only keeps a host from ending it
 	effects     []effect
 	hosts       []netip.Addr  // that have it, or are at the other end
@@ -62,6 +66,7 @@ func newFinding(p problem.Problem, w problem.Words, severity problem.Severity) F
 		Title: w.Title, Reason: w.Reason, Text: w.Text(), Remedy: w.Remedy,
 		Down: severity == problem.Critical, Severe: severity >= problem.Warning, Unknown: severity == problem.Unknown,
 		Code: p.Code, Kind: p.Kind, Alias: p.Alias, Arguments: p.Arguments, Faults: p.Faults, Since: p.Since,
+		NamesUnitLog: p.NamesUnitLog && !p.Faults.HasRemedy(),
 	}
 }
 
@@ -105,6 +110,7 @@ func (x *search) finding(f *fault) (Finding, problem.Severity) {
 	before, after, severity := f.consequence()
 	severity = max(severity, x.severity(f))
 	found := newFinding(f.Problem, x.words(f), severity)
+	found.deniesMove = f.deniesMove
 	found.Title, found.Text = before+found.Title, before+found.Text
 	if f.unheard {
 		found.Title, found.Text = found.Title+"; "+after, found.Text+"; "+after

@@ -54,12 +54,16 @@ func (x *search) adviseMoves(services []Service) {
 		if x.hasFollowed(f) && slices.ContainsFunc(faults.about(f.Alias), advises) {
 			continue // that advice rests on what is known of a standby, so nothing denies it
 		}
+		besideFault := x.moveBesideFault(f)
 		f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". " + x.moveAdvice(f)
-		f.Besides = strings.TrimSpace(f.Besides + " " + x.moveBesideFault(f))
+		f.Besides = strings.TrimSpace(f.Besides + " " + besideFault)
+		isAdviceShown := besideFault != "" || !f.Faults.HasRemedy()
+		f.deniesMove = isAdviceShown && x.hasFollowed(f)
 	}
 }
 
 // moveInRemedy matches a remedy from the sentence on that advises a move, or a drain in its place.
+// A row travels with its problem, and hosts of 0.12 mark that advice in no other way.
 var moveInRemedy = regexp.MustCompile(`[^.]*(mrkmctl (move|drain) |move \{alias\}).*`)
 
 // withdrawMoves removes the moves that rows advise by themselves from the remedies of a service.
@@ -71,11 +75,9 @@ func withdrawMoves(alias string, faults aliasIndex[*fault]) {
 	}
 }
 
-const beganElsewhere = "This began on another host, so look first at what the hosts have in common."
-
 // DeniesMove reports whether a finding says that another host will not help.
 func (f Finding) DeniesMove() bool {
-	return problem.MovingDidNotHelp.In(f.Faults) || strings.Contains(f.Remedy, beganElsewhere)
+	return problem.MovingDidNotHelp.In(f.Faults) || f.deniesMove
 }
 
 // onlyHarmedService returns the service that a fault harms, or "" unless it harms exactly one.
@@ -175,7 +177,7 @@ func (x *search) moveAdvice(f *fault) string {
 	}
 	switch {
 	case x.hasFollowed(f):
-		return beganElsewhere
+		return "This began on another host, so look first at what the hosts have in common."
 	case x.preempts(f.Host, f.Alias):
 		return doubt + "To try another host, run on {host}: mrkmctl drain {alias}"
 	}
@@ -194,6 +196,7 @@ func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service,
 	if !isOfUpstream && f.Harm() != problem.AllClients {
 		return
 	}
+	var offers []string
 	for _, e := range f.effects {
 		if e.harms.Kind != availability.Service {
 			continue
@@ -210,11 +213,13 @@ func (x *search) adviseOtherResolver(f *fault, byName map[string]roster.Service,
 		if x.preempts(e.host, alias) {
 			offer = "To try one, run on " + x.name(e.host) + ": mrkmctl drain " + string(shell.Word(alias))
 		}
-		switch {
-		case strings.Contains(f.Remedy, offer):
-		case isOfUpstream:
+		if slices.Contains(offers, offer) {
+			continue
+		}
+		offers = append(offers, offer)
+		if isOfUpstream {
 			f.Remedy = strings.TrimSuffix(f.Remedy, ".") + ". A standby helps unless the DNS servers fail for it, too. " + offer
-		default:
+		} else {
 			f.Remedy = "DNS has no known fault on the standbys. " + offer + ". " + f.Remedy
 		}
 	}

@@ -36,6 +36,7 @@ func (x *search) referClientChecks() {
 		cause := others[i]
 		cause.effects = append(cause.effects, effect{host: check.Host, alias: check.Alias, harms: availability.OfService(check.Alias)})
 		check.Remedy, check.TryMove = repairFirst+x.words(cause).Title+".", false
+		check.NamesUnitLog = false
 		check.Faults = slices.Clone(check.Faults)
 		for i := range check.Faults {
 			check.Faults[i].Remedy = "" // it would replace that of the problem

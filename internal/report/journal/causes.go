@@ -20,8 +20,10 @@ type causes struct {
 	open map[slot]int // the index in all of what no entry has ended yet
 	// orders are the latest commands, to which a release can refer.
 	orders map[slot]Entry
-	run    *Entry    // the start of the daemon; nil: it has stopped
-	alive  time.Time // its last sign of life
+	// firstErrors has the first error of each failing check whose cause tells of a later error, too.
+	firstErrors map[slot]string
+	run         *Entry    // the start of the daemon; nil: it has stopped
+	alive       time.Time // its last sign of life
 }
 
 type span = sighting.Sighting[sighting.Cause]
@@ -86,6 +88,7 @@ func (c *causes) between(since, now time.Time) (all []span) {
 func (c *causes) read(e Entry) {
 	if c.open == nil {
 		c.open, c.orders = map[slot]int{}, map[slot]Entry{}
+		c.firstErrors = map[slot]string{}
 	}
 	if b, isBound := bounds[e.Event]; isBound {
 		c.set(e.slot(b.slot), c.of(e, b.code, e.Error), e.Time.Add(-duration(e.Unnoticed)))
@@ -138,6 +141,7 @@ func (c *causes) set(s slot, what sighting.Cause, at time.Time) {
 func (c *causes) end(s slot, at time.Time) {
 	c.limit(s, at)
 	delete(c.open, s)
+	delete(c.firstErrors, s)
 }
 
 // limit makes the cause of a slot end at a time at the latest.
@@ -225,17 +229,23 @@ func (c *causes) readPeer(e Entry) {
 
 // readLaterError adds to a failed check what it finds now. Its first error is often only a timeout.
 func (c *causes) readLaterError(e Entry) {
-	const atFirst, later = "at first: ", "; later: "
-	failed := c.in(e.slot(ofCheck))
+	check := e.slot(ofCheck)
+	failed := c.in(check)
 	if failed == nil { // it has never passed
-		c.set(e.slot(ofCheck), c.of(e, sighting.CheckFailed, e.Error), c.checkedSince(e))
+		c.set(check, c.of(e, sighting.CheckFailed, e.Error), c.checkedSince(e))
 		return
 	}
-	first, _, _ := strings.Cut(strings.TrimPrefix(failed.Saw.Detail, atFirst), later)
-	if first = strings.TrimSuffix(first, "."); strings.HasPrefix(e.Error, first) { // a remark, such as how its server has ended
+	first, hasLater := c.firstErrors[check]
+	if !hasLater {
+		first = strings.TrimSuffix(failed.Saw.Detail, ".")
+	}
+	switch {
+	case strings.HasPrefix(e.Error, first): // a remark, such as how its server has ended
 		failed.Saw.Detail = e.Error
-	} else if ErrorKey(e.Error) != ErrorKey(first) {
-		failed.Saw.Detail = atFirst + first + later + e.Error
+		delete(c.firstErrors, check)
+	case ErrorKey(e.Error) != ErrorKey(first):
+		failed.Saw.Detail = "at first: " + first + "; later: " + e.Error
+		c.firstErrors[check] = first
 	}
 }
 

@@ -17,7 +17,6 @@ import (
 	"net/netip"
 	"slices"
 	"sort"
-	"strings"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -105,7 +104,7 @@ func Explain(f Facts) Answer {
 func failedUnits(findings []doctor.Finding, host netip.Addr) (units []string) {
 	for _, f := range findings {
 		unit := f.Arguments["unit"]
-		if unit != "" && f.IsOn(host) && strings.Contains(f.Remedy, "journalctl") && !slices.Contains(units, unit) {
+		if f.NamesUnitLog && f.IsOn(host) && !slices.Contains(units, unit) {
 			units = append(units, unit)
 		}
 	}
