@@ -130,6 +130,7 @@ func IsOfResolver(p problem.Problem) bool {
 
 // FailsTestOfResolver reports whether a problem explains the error of a client check that queries the resolver of its host.
 // A lockout may spare the testers, so it does only if they were refused.
+// Hosts of 0.12 send the error of a test only as text.
 func FailsTestOfResolver(p problem.Problem, testError string) bool {
 	return IsOfResolver(p) || p.Code == problem.LockedOut.Code && strings.Contains(testError, "REFUSED")
 }

@@ -35,7 +35,7 @@ const SilentPort = "no response from the port of its server"
 
 // IsStall reports whether the problem is a request between its host and others that has ended in
 // neither a response nor a refusal. A connection that is known to have never been made is no stall.
-// Only the detail says so, in all releases.
+// Hosts of 0.12 say so only in the detail.
 func (p Problem) IsStall() bool {
 	detail := p.Arguments["detail"]
 	timedOut := strings.HasSuffix(detail, "timed out") && !strings.Contains(detail, "dial ") && !strings.Contains(detail, "connect")

@@ -8,6 +8,9 @@ import (
 
 // This file finds the commands in sentences, so that no line break falls into one, and the page
 // can set them as code. People paste them, so a test in package cli checks those of all remedies.
+//
+// A remedy is plain text in the API, in stored data of 0.12, and in the rows that hosts of 0.12
+// send. Nothing there marks a command, so this file has to read our own sentences.
 
 // commandStart matches a program that our sentences name, or the words that introduce any other one.
 var commandStart = regexp.MustCompile(`\b[Rr]un(?: there| here| on [\w .-]{1,40}\w)?: ()|(?:^|[ (])()` +

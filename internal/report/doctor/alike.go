@@ -148,6 +148,7 @@ func (f Finding) repeats(other Finding) bool {
 
 // volatileParts matches what differs between the errors of two hosts with one fault: the ID of a process, the time
 // and the source port of a check, and whether the check or its socket has noticed a timeout first.
+// Hosts of 0.12 send these errors only as text.
 var volatileParts = regexp.MustCompile(`\bprocess \d+|\bcurrent time \S+|\btimed out: |:\d+->`)
 
 func withoutVolatileParts(w problem.Words) problem.Words {

@@ -57,6 +57,7 @@ func (f Finding) isNeededBy(cause Finding) bool {
 	if f.Code == problem.DNSPortLeft.Code {
 		return cause.Code == problem.CheckFails.Code && f.Arguments["service"] == cause.Alias
 	}
+	// Hosts of 0.12 name the kind of a failed check only in the detail.
 	failsAtDNS := strings.Contains(cause.Arguments["detail"], "dns_check") && (cause.Code == problem.CheckFails.Code || isSymptom(cause.Code))
 	return failsAtDNS && f.Code == problem.NoDNS.Code
 }

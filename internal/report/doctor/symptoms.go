@@ -89,6 +89,8 @@ func (x *search) failsAtAddress(f, check *fault) bool {
 	})
 }
 
+// closedConnection matches the error of a check whose server has closed the connection. Hosts of
+// 0.12 send that error only as text.
 var closedConnection = regexp.MustCompile(`(?i)\b(EOF|connection reset|connection was closed|closed the connection|broken pipe|empty reply)\b`)
 
 // turnsAway reports whether the fault of a degraded listener keeps out the testers of a check.

@@ -58,6 +58,7 @@ func (a Answer) Text(now time.Time, logs ...UnitLog) string {
 }
 
 // pointingBelow returns a line without the advice to run the command that prints it.
+// The rows that hosts of 0.12 send have that advice only as the end of the remedy.
 func (a Answer) pointingBelow(line string) string {
 	advice := strings.ReplaceAll(problem.SeeWhy, "{alias}", string(shell.Word(a.Alias)))
 	if rest, has := strings.CutSuffix(line, advice); has {
