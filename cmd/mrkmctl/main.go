@@ -27,7 +27,7 @@ var version string
 
 // The defaults of -t and -S; tests replace them.
 var (
-	defaultConfig = "/etc/murakumo.yml"
+	defaultConfig = config.DefaultPath
 	defaultSocket = config.DefaultSocket
 )
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 
 	"murakumo/internal/config"
 	"murakumo/internal/node/daemon"
@@ -29,7 +28,7 @@ func controlDaemon(ctx context.Context, c *commandLine, std stdio) (done bool, s
 		// The file is that of an init script, but systemd waits for this process.
 		return false, 0, nil
 	}
-	control := daemon.Control{PIDFile: pidFile(located.WorkingDir), Out: std.out}
+	control := daemon.Control{PIDFile: daemon.PIDFileIn(located.WorkingDir), Out: std.out}
 	timeout := stopTimeout(located.HookTimeout)
 	if located.Daemon == "stop" || located.Daemon == "restart" {
 		if pid, ok, _ := daemon.Find(control.PIDFile); ok && daemon.IsService(pid, "murakumo") {
@@ -57,8 +56,6 @@ func controlDaemon(ctx context.Context, c *commandLine, std stdio) (done bool, s
 	return true, status, err
 }
 
-func pidFile(workingDir string) string { return filepath.Join(workingDir, "run", "murakumo.pid") }
-
 // daemonCommand runs this program again with the same arguments, as the daemon.
 func daemonCommand(c *commandLine, std stdio) *exec.Cmd {
 	exe, err := os.Executable()
@@ -74,7 +71,7 @@ func daemonCommand(c *commandLine, std stdio) *exec.Cmd {
 // takePIDFile takes the pid file. A daemon in the background needs it, since it can only
 // be controlled through the file. In the foreground, the daemon also runs without.
 func takePIDFile(workingDir string, background bool, warn func(string, ...any)) (remove func(), err error) {
-	file, err := daemon.Take(pidFile(workingDir))
+	file, err := daemon.Take(daemon.PIDFileIn(workingDir))
 	if _, running := errors.AsType[*daemon.RunningError](err); err != nil && (running || background) {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 	opts.Starting = false
 	if cfg == nil {
 		onlyFlags := opts.Optional && len(opts.Flags) > 0
-		if _, err := os.Stat(path); path == defaultConfig && !onlyFlags && errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(path); path == config.DefaultPath && !onlyFlags && errors.Is(err, fs.ErrNotExist) {
 			return errNotConfigured
 		}
 		return refused
@@ -86,7 +86,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 	context.AfterFunc(ctx, func() { relaxGC() })
 	s = service{
 		node: n, log: log, systemd: &daemon.Systemd{Log: log},
-		ready: make(chan struct{}), pidFile: pidFile(cfg.WorkingDir),
+		ready: make(chan struct{}), pidFile: daemon.PIDFileIn(cfg.WorkingDir),
 		notifyParent: func() error {
 			if parent == nil {
 				return nil

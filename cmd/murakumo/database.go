@@ -94,7 +94,7 @@ func chooseServer(p product.Product, running []datadir.RunningServer, installed 
 // database that this host has under that name, nil for none.
 func planServerUnit(ctx context.Context, h *setup.Host, has *config.Database) error {
 	planUnit := product.Of(h.Service.Database).PlanUnit
-	if planUnit == nil || h.Config != defaultConfig || !hasSystemd() || !filepath.IsAbs(h.Service.Data) {
+	if planUnit == nil || h.Config != config.DefaultPath || !hasSystemd() || !filepath.IsAbs(h.Service.Data) {
 		return nil
 	}
 	query := dbservice.UnitQuery{Alias: h.Service.Name, Data: filepath.Clean(h.Service.Data)}

@@ -11,9 +11,6 @@ import (
 	"murakumo/internal/lib/reference"
 )
 
-// defaultConfig is used without -c, if it exists.
-const defaultConfig = "/etc/murakumo.yml"
-
 // flags is the command line. Letters and long names are those of the original program.
 // A long name is also the key in the file that the flag overrides.
 type flags struct {
@@ -181,7 +178,7 @@ func (c *commandLine) options() (path string, opts config.Options) {
 	opts.Flags = c.settings
 	if !c.Config.given {
 		opts.Optional = true
-		return defaultConfig, opts
+		return config.DefaultPath, opts
 	}
 	return c.Config.text, opts
 }

@@ -18,6 +18,7 @@ import (
 	"murakumo/internal/config/setup"
 	"murakumo/internal/config/setup/keepalived"
 	"murakumo/internal/core/catalog"
+	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/shell"
 )
 
@@ -123,7 +124,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 // testCommand returns the commands that have to succeed before keepalived stops.
 func testCommand(path, from string) string {
 	test, try := "mrkmctl configtest", "murakumo try-checks"
-	if path != defaultConfig {
+	if path != config.DefaultPath {
 		test, try = fmt.Sprintf("%s %s", test, shell.Word(path)), fmt.Sprintf("%s -c %s", try, shell.Word(path))
 	}
 	if from != keepalivedConf {
@@ -137,14 +138,14 @@ func switchCommand(path string, pid int) string {
 	switch {
 	case !hasSystemd():
 		return fmt.Sprintf("kill %d && tail --pid=%[1]d -f /dev/null && %s", pid, startCommand(path))
-	case path != defaultConfig:
+	case path != config.DefaultPath:
 		return "systemctl disable --now keepalived && " + startCommand(path)
 	}
 	return "systemctl enable murakumo && systemctl disable --now keepalived && systemctl start murakumo"
 }
 
 func startCommand(path string) string {
-	if path != defaultConfig || !hasSystemd() {
+	if path != config.DefaultPath || !hasSystemd() {
 		return "murakumo -c " + path + " -d start"
 	}
 	return "systemctl enable --now murakumo"
@@ -207,7 +208,7 @@ func (c *commandLine) addressFrom(tr keepalived.Translation, std stdio) (netip.A
 		return c.ownAddress("", nil, std)
 	}
 	if a := tr.Address; a.IsValid() {
-		if !slices.Contains(ownAddresses(), a) {
+		if !slices.Contains(machine.OwnAddresses(), a) {
 			return a, fmt.Errorf("the file is that of %v (unicast_src_ip), and this host does not have that address: use the file of this host, or --host ADDRESS", a)
 		}
 		return a, nil

@@ -18,6 +18,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup/keepalived"
+	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/program"
 	"murakumo/internal/lib/textfile"
 )
@@ -117,7 +118,7 @@ func (f keepalivedFile) compare(tr keepalived.Translation, host keepalived.Host)
 // thisHost returns what a translation has to know about this host. daemon is the configuration of
 // a daemon that runs here already, or nil. Its ports are not in the way.
 func thisHost(daemon *config.Config) keepalived.Host {
-	own := ownAddresses()
+	own := machine.OwnAddresses()
 	return keepalived.Host{
 		Find: func(name string) string {
 			found, _ := exec.LookPath(name)

@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup"
+	"murakumo/internal/host/machine"
 	"murakumo/internal/host/vip"
 )
 
@@ -51,7 +52,7 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err := c.checkInit(ctx, path); err != nil {
 		return err
 	}
-	if path == defaultConfig && hasSystemd() && !hasUnit(ctx) {
+	if path == config.DefaultPath && hasSystemd() && !hasUnit(ctx) {
 		if _, _, err := unitPrograms(); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
@@ -105,7 +106,7 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	}
 	name, _ := os.Hostname()
 	fmt.Fprintf(std.out, "this host      %s, %s\n", h.Address, name)
-	if !slices.Contains(ownAddresses(), h.Address) {
+	if !slices.Contains(machine.OwnAddresses(), h.Address) {
 		fmt.Fprintf(std.out, "warning        no interface has the address %s now\n", h.Address)
 	}
 	for _, w := range cfg.Warnings {
@@ -180,11 +181,11 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 			return errors.New("a secret on the command line is visible to every user of this host: write it to a file and use its path")
 		}
 	}
-	if path == defaultConfig && os.Geteuid() != 0 {
+	if path == config.DefaultPath && os.Geteuid() != 0 {
 		return errors.New("init has to run as root")
 	}
 	if _, err := os.Stat(path); err == nil && !c.Init.Force {
-		if path == defaultConfig && hasSystemd() && !hasUnit(ctx) {
+		if path == config.DefaultPath && hasSystemd() && !hasUnit(ctx) {
 			return fmt.Errorf("%s exists, but no service uses it, perhaps because an earlier init was interrupted: run the same command with --force", path)
 		}
 		if c.Init.DNS && c.Init.Service+c.Init.Voters+c.Init.Join == "" {

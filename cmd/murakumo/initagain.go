@@ -262,13 +262,13 @@ type hostDaemon struct {
 }
 
 func findDaemon(ctx context.Context, path string, cfg *config.Config) hostDaemon {
-	d := hostDaemon{path: path, systemd: path == defaultConfig && hasSystemd()}
+	d := hostDaemon{path: path, systemd: path == config.DefaultPath && hasSystemd()}
 	if d.systemd {
 		if d.pid = mainPID(ctx); d.pid != 0 {
 			return d
 		}
 	}
-	if pid, found, _ := daemon.Find(pidFile(cfg.WorkingDir)); found {
+	if pid, found, _ := daemon.Find(daemon.PIDFileIn(cfg.WorkingDir)); found {
 		d.pid, d.systemd = pid, daemon.IsService(pid, "murakumo")
 	}
 	return d

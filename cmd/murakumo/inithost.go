@@ -15,6 +15,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/config/setup"
+	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/terminal"
 	"murakumo/internal/lib/textfile"
 	"murakumo/internal/report/control"
@@ -86,7 +87,7 @@ func running(ctx context.Context, path string) *config.Config {
 	socket := config.DefaultSocket()
 	if file, err := config.Load(path, config.Options{AcceptMisread: true}); err == nil {
 		socket = file.Socket
-	} else if path != defaultConfig {
+	} else if path != config.DefaultPath {
 		return nil // the default socket may be that of another daemon
 	}
 	text, err := control.NewClient(socket).Configuration(ctx)
@@ -110,7 +111,7 @@ func (c *commandLine) ownAddress(join string, old *config.Config, std stdio) (ne
 	if old != nil && len(old.Host.Addrs) > 0 {
 		return old.Host.Addrs[0], nil
 	}
-	if a := beside(c.Init.VIP, ownNetworks()); join == "" && a.IsValid() {
+	if a := beside(c.Init.VIP, machine.OwnNetworks()); join == "" && a.IsValid() {
 		return a, nil
 	}
 	first, _, _ := strings.Cut(join, ",")
@@ -127,7 +128,7 @@ func (c *commandLine) ownAddress(join string, old *config.Config, std stdio) (ne
 			return a, nil
 		}
 	}
-	found := ownAddresses()
+	found := machine.OwnAddresses()
 	list := strings.Trim(fmt.Sprint(found), "[]")
 	switch {
 	case len(found) == 0:
@@ -146,25 +147,6 @@ func (c *commandLine) ownAddress(join string, old *config.Config, std stdio) (ne
 		return a, nil
 	}
 	return netip.Addr{}, fmt.Errorf("expected one of %s, found %q", list, text)
-}
-
-// ownAddresses returns the addresses of this host that others may reach.
-func ownAddresses() (found []netip.Addr) {
-	for _, p := range ownNetworks() {
-		found = append(found, p.Addr())
-	}
-	return found
-}
-
-// ownNetworks is ownAddresses with their subnets.
-func ownNetworks() (found []netip.Prefix) {
-	addrs, _ := net.InterfaceAddrs()
-	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
-			found = append(found, p)
-		}
-	}
-	return found
 }
 
 // beside returns the address of this host in the subnet of a virtual IP, invalid if there is none. The other hosts have one there, too. The

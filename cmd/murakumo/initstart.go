@@ -44,7 +44,7 @@ func mainPID(ctx context.Context) int {
 // startService starts the daemon: as a service, or in the background if this host has no systemd or the
 // configuration has another path than that of the unit.
 func (c *commandLine) startService(ctx context.Context, path string, std stdio) error {
-	if path != defaultConfig || !hasSystemd() {
+	if path != config.DefaultPath || !hasSystemd() {
 		exe, err := os.Executable()
 		if err != nil {
 			return fmt.Errorf("find the program itself: %w", err)

@@ -41,7 +41,7 @@ const statusRemoved = 5
 // before murakumo init writes the file, and systemd does not repeat the start.
 const statusNotConfigured = 6
 
-var errNotConfigured = fmt.Errorf("%s does not exist yet: run murakumo init, or murakumo dev for a cluster to try", defaultConfig)
+var errNotConfigured = fmt.Errorf("%s does not exist yet: run murakumo init, or murakumo dev for a cluster to try", config.DefaultPath)
 
 // version is set by the linker, or by main.
 var version string
@@ -146,8 +146,8 @@ func startOrControl(ctx context.Context, c *commandLine, std stdio) (status int,
 			return status, err
 		}
 	}
-	if parts, _ := config.Parts(defaultConfig); len(c.args)+len(parts) == 0 {
-		if _, err := os.Stat(defaultConfig); errors.Is(err, fs.ErrNotExist) {
+	if parts, _ := config.Parts(config.DefaultPath); len(c.args)+len(parts) == 0 {
+		if _, err := os.Stat(config.DefaultPath); errors.Is(err, fs.ErrNotExist) {
 			return 1, errNotConfigured
 		}
 	}

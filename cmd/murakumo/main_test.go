@@ -72,7 +72,7 @@ func TestScripts(t *testing.T) {
 				}
 			},
 			"kill9": func(ts *testscript.TestScript, _ bool, args []string) {
-				ts.Check(killDaemon(pidFile(ts.MkAbs(args[0]))))
+				ts.Check(killDaemon(daemon.PIDFileIn(ts.MkAbs(args[0]))))
 			},
 			"hup": func(ts *testscript.TestScript, _ bool, args []string) {
 				ts.Check(syscall.Kill(daemonOf(ts, args[0]), syscall.SIGHUP))
@@ -107,7 +107,7 @@ func TestScripts(t *testing.T) {
 
 // daemonOf returns the pid of the daemon with this working-dir.
 func daemonOf(ts *testscript.TestScript, dir string) int {
-	pid, ok, err := daemon.Find(pidFile(ts.MkAbs(dir)))
+	pid, ok, err := daemon.Find(daemon.PIDFileIn(ts.MkAbs(dir)))
 	ts.Check(err)
 	if !ok {
 		ts.Fatalf("no daemon in %s", dir)

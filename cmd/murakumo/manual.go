@@ -40,7 +40,7 @@ func operator(std stdio) (p *cli.Program, own []string) {
 	}
 	return &cli.Program{
 		Keyboard: terminal.Keyboard(),
-		Name:     "murakumo", Version: version, Config: defaultConfig, Socket: config.DefaultSocket(),
+		Name:     "murakumo", Version: version, Config: config.DefaultPath, Socket: config.DefaultSocket(),
 		Own: describe(model).Commands, Stdout: std.out, Stderr: std.err,
 	}, own
 }

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/testkit/needs"
-
 	"golang.org/x/sys/unix"
+
+	"murakumo/internal/testkit/needs"
 )
 
 // supervisor is the notification socket of a service manager.

@@ -59,7 +59,7 @@ func (c *commandLine) tryChecks(ctx context.Context, std stdio) error {
 		}
 	}
 	run := runTrials
-	if path == defaultConfig && hasSystemd() && hasUnit(ctx) {
+	if path == config.DefaultPath && hasSystemd() && hasUnit(ctx) {
 		run = runTrialsInUnit
 	}
 	failures, err := run(ctx, trials)

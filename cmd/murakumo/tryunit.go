@@ -14,6 +14,7 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 
 	"murakumo/internal/config"
+	"murakumo/internal/node/lifecycle"
 )
 
 // This file tries the checks in a unit like that of the daemon. In the operator's shell they would have other variables, limits and rights.
@@ -74,7 +75,7 @@ func runTrialsInUnit(ctx context.Context, trials []trial) (failures []string, _ 
 
 // printTrials prints the results of runTrials as JSON.
 func printTrials(ctx context.Context, std stdio) error {
-	cfg, err := config.Load(defaultConfig, config.Options{})
+	cfg, err := config.Load(config.DefaultPath, config.Options{})
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,9 @@ func defaultWorkingDir(uid int, stateDir string) string {
 	return "/var"
 }
 
+// DefaultPath is the configuration file without -c, and the one that the unit of the daemon uses.
+const DefaultPath = "/etc/murakumo.yml"
+
 // DefaultSocket returns the default path of the control socket. For root it is
 // /run/murakumo/murakumo.sock. For other users it is in the first of these folders that exists:
 // the RuntimeDirectory= of a systemd service, $XDG_RUNTIME_DIR/murakumo, or a folder of the user

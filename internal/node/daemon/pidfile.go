@@ -149,3 +149,6 @@ func lockHolder(f *os.File) (int, error) {
 	}
 	return max(0, int(read.Pid)), nil
 }
+
+// PIDFileIn returns the path of the pid file of the daemon with a working-dir.
+func PIDFileIn(workingDir string) string { return filepath.Join(workingDir, "run", "murakumo.pid") }
