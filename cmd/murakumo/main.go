@@ -30,6 +30,7 @@ import (
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
 	"murakumo/internal/report/cli"
+	"murakumo/internal/tool/dev"
 	"murakumo/packaging"
 )
 
@@ -117,11 +118,11 @@ func run(ctx context.Context, args []string, std stdio) int {
 		// Closing the terminal also stops the cluster.
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
-		err = dev(ctx, std)
+		err = dev.Run(ctx, std.in, std.out)
 	case c.command == "run":
 		status, err = startOrControl(ctx, c, std)
 	default: // the service of a cluster that `murakumo dev` runs
-		err = devService(ctx, c.DevService.Listen, c.DevService.Name)
+		err = dev.Serve(ctx, c.DevService.Listen, c.DevService.Name)
 	}
 	if mistakes, ok := errors.AsType[config.Errors](err); ok {
 		// Each mistake has its own line with its place, so that editors find it.

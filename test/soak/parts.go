@@ -75,7 +75,7 @@ var parts = []part{
 				race:   true, flags: words("-cpu 1 -p 2"),
 				packages: words(`./cmd/... ./internal/check/... ./internal/cluster/... ./internal/config/... ./internal/core/balance ./internal/core/catalog/...
 					./internal/core/cloud ./internal/core/failover ./internal/core/problem ./internal/core/roster ./internal/ec2/... ./internal/host/...
-					./internal/lib/... ./internal/node/... ./internal/report/... ./internal/serve/...`),
+					./internal/lib/... ./internal/node/... ./internal/report/... ./internal/serve/... ./internal/tool/...`),
 			},
 		},
 	},

@@ -1,4 +1,6 @@
-package main
+// Package dev is `murakumo dev`: a cluster of three nodes on loopback addresses, for experiments.
+// Each node and each web service is a process of the running program.
+package dev
 
 import (
 	"bufio"
@@ -93,15 +95,16 @@ type devCluster struct {
 
 // devChild is one process of the cluster. It can be started again.
 type devChild struct {
-	title string // "web on 127.0.0.1"
-	args  []string
-	log   string
-	cmd   *exec.Cmd
-	ended chan struct{} // closed when the process is gone
+	title  string // "web on 127.0.0.1"
+	isNode bool   // otherwise it is a web service
+	args   []string
+	log    string
+	cmd    *exec.Cmd
+	ended  chan struct{} // closed when the process is gone
 }
 
-// dev runs the cluster until ctx ends and cleans up after itself.
-func dev(ctx context.Context, std stdio) error {
+// Run runs the cluster until ctx ends and cleans up after itself.
+func Run(ctx context.Context, in io.Reader, out io.Writer) error {
 	dir, err := os.MkdirTemp("", "murakumo-dev-")
 	if err != nil {
 		return fmt.Errorf("create a folder for the cluster: %w", err)
@@ -111,7 +114,7 @@ func dev(ctx context.Context, std stdio) error {
 	if err != nil {
 		return fmt.Errorf("find the program itself: %w", err)
 	}
-	c := &devCluster{dir: dir, out: std.out}
+	c := &devCluster{dir: dir, out: out}
 	c.print("murakumo dev: starting three nodes on this machine")
 	defer c.stop()
 	ports, err := devPorts()
@@ -129,7 +132,7 @@ func dev(ctx context.Context, std stdio) error {
 		return nil
 	}
 	c.intro(status, exe, ports)
-	go c.restartOnEnter(ctx, std.in)
+	go c.restartOnEnter(ctx, in)
 	c.follow(ctx)
 	c.print("\nstopping all nodes")
 	return nil
@@ -190,7 +193,7 @@ func (c *devCluster) start(exe string, p ports) error {
 		}
 		for _, child := range []*devChild{
 			{title: "web on " + n.Addr, args: []string{exe, "dev-service", fmt.Sprintf("%s:%d", n.Addr, p.Web), n.Name}, log: "web-" + n.Name + ".log"},
-			{title: "node " + n.Name, args: []string{exe, "-c", path}, log: n.Name + ".log"},
+			{title: "node " + n.Name, args: []string{exe, "-c", path}, log: n.Name + ".log", isNode: true},
 		} {
 			c.mu.Lock()
 			c.children = append(c.children, child)
@@ -389,7 +392,7 @@ func (c *devCluster) stop() {
 	for _, nodes := range []bool{true, false} {
 		var group []*devChild
 		for _, child := range children {
-			if child.cmd != nil && child.isNode() == nodes {
+			if child.cmd != nil && child.isNode == nodes {
 				group = append(group, child)
 				_ = child.cmd.Process.Signal(syscall.SIGTERM)
 			}
@@ -407,10 +410,9 @@ func (c *devCluster) stop() {
 	}
 }
 
-func (child *devChild) isNode() bool { return strings.HasPrefix(child.title, "node ") }
-
-// devService is the web service of dev. Its page shows the name of its host.
-func devService(ctx context.Context, listen, name string) error {
+// Serve is the web service of the cluster, which the command dev-service runs. Its page shows the
+// name of its host.
+func Serve(ctx context.Context, listen, name string) error {
 	srv := &http.Server{
 		Addr:              listen,
 		ReadHeaderTimeout: 5 * time.Second,
