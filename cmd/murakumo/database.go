@@ -16,6 +16,7 @@ import (
 	"murakumo/internal/database/product"
 	dbservice "murakumo/internal/database/service"
 	"murakumo/internal/lib/shell"
+	"murakumo/internal/tool/ownunit"
 )
 
 // dataFolder is a flag whose value is optional and comes after an equals sign.
@@ -94,7 +95,7 @@ func chooseServer(p product.Product, running []datadir.RunningServer, installed 
 // database that this host has under that name, nil for none.
 func planServerUnit(ctx context.Context, h *setup.Host, has *config.Database) error {
 	planUnit := product.Of(h.Service.Database).PlanUnit
-	if planUnit == nil || h.Config != config.DefaultPath || !hasSystemd() || !filepath.IsAbs(h.Service.Data) {
+	if planUnit == nil || h.Config != config.DefaultPath || !ownunit.HasSystemd() || !filepath.IsAbs(h.Service.Data) {
 		return nil
 	}
 	query := dbservice.UnitQuery{Alias: h.Service.Name, Data: filepath.Clean(h.Service.Data)}
@@ -124,7 +125,7 @@ func saveServerUnit(ctx context.Context, h setup.Host, std stdio) error {
 			return err
 		}
 		fmt.Fprintf(std.out, "wrote          %s, because no unit starts the server in %s\n", h.NewUnit.Path, h.Service.Data)
-		return systemctl(ctx, "daemon-reload")
+		return ownunit.Systemctl(ctx, "daemon-reload")
 	}
 	return nil
 }

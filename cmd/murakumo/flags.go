@@ -62,6 +62,12 @@ type flags struct {
 	} `cmd:"" hidden:""`
 }
 
+// install are the flags of `murakumo install-init-script`.
+type install struct {
+	Root  string `placeholder:"PATH" help:"install below this folder instead of /"`
+	Force bool   `help:"replace a different unit"`
+}
+
 // setting is a flag that sets a key of the file. If it is repeated, the last one
 // counts.
 type setting struct {

@@ -20,6 +20,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/shell"
+	"murakumo/internal/tool/ownunit"
 )
 
 // initFrom configures this host as its keepalived.conf does. It never stops keepalived, and starts no daemon beside it: two
@@ -93,8 +94,8 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	join := "run this:\n\n  " + plan.Join + "\n\n" + plan.SiteAdvice() + "It asks for the key, which is in " + key.Path + " here.\n"
 	next := "\nThen, on the next host, " + join
 	if change() == setup.Switch {
-		if hasSystemd() {
-			_ = systemctl(ctx, "disable", "murakumo") // the package has enabled it, and a reboot would start both
+		if ownunit.HasSystemd() {
+			_ = ownunit.Systemctl(ctx, "disable", "murakumo") // the package has enabled it, and a reboot would start both
 		}
 		fmt.Fprintf(std.out, changeOver, testCommand(path, from), switchCommand(path, other))
 		if hasAll { // it is the last host
@@ -136,7 +137,7 @@ func testCommand(path, from string) string {
 // switchCommand returns the command that stops keepalived and starts the daemon, without a pause between the two.
 func switchCommand(path string, pid int) string {
 	switch {
-	case !hasSystemd():
+	case !ownunit.HasSystemd():
 		return fmt.Sprintf("kill %d && tail --pid=%[1]d -f /dev/null && %s", pid, startCommand(path))
 	case path != config.DefaultPath:
 		return "systemctl disable --now keepalived && " + startCommand(path)
@@ -145,7 +146,7 @@ func switchCommand(path string, pid int) string {
 }
 
 func startCommand(path string) string {
-	if path != config.DefaultPath || !hasSystemd() {
+	if path != config.DefaultPath || !ownunit.HasSystemd() {
 		return "murakumo -c " + path + " -d start"
 	}
 	return "systemctl enable --now murakumo"

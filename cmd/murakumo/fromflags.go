@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/config/setup/keepalived"
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/tool/ownunit"
 )
 
 // This file finds the command line of keepalived.
@@ -48,7 +49,7 @@ func startOf(ctx context.Context, p processID) keepalivedStart {
 		return p.start()
 	}
 	var unit []byte
-	if hasSystemd() { // without an answer, the files of the distributions count
+	if ownunit.HasSystemd() { // without an answer, the files of the distributions count
 		unit, _ = exec.CommandContext(ctx, "systemctl", "show", "--property=ExecStart,Environment,EnvironmentFiles", "keepalived").Output()
 	}
 	return keepalivedStart{flags: configuredFlags(string(unit), func(path string) string {

@@ -14,6 +14,7 @@ import (
 	"murakumo/internal/config/setup"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/host/vip"
+	"murakumo/internal/tool/ownunit"
 )
 
 // initCommand are the flags of `murakumo init`. The flags of the daemon are settings for the file.
@@ -52,8 +53,8 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err := c.checkInit(ctx, path); err != nil {
 		return err
 	}
-	if path == config.DefaultPath && hasSystemd() && !hasUnit(ctx) {
-		if _, _, err := unitPrograms(); err != nil {
+	if path == config.DefaultPath && ownunit.HasSystemd() && !ownunit.Exists(ctx) {
+		if _, _, err := ownunit.Programs(); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
@@ -123,8 +124,8 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err := save(path, key, source, plan, cfg, std); err != nil {
 		return err
 	}
-	if plan.Restart != "" && hasSystemd() {
-		if err := systemctl(ctx, "restart", plan.Restart); err != nil {
+	if plan.Restart != "" && ownunit.HasSystemd() {
+		if err := ownunit.Systemctl(ctx, "restart", plan.Restart); err != nil {
 			return err
 		}
 	}
@@ -185,7 +186,7 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 		return errors.New("init has to run as root")
 	}
 	if _, err := os.Stat(path); err == nil && !c.Init.Force {
-		if path == config.DefaultPath && hasSystemd() && !hasUnit(ctx) {
+		if path == config.DefaultPath && ownunit.HasSystemd() && !ownunit.Exists(ctx) {
 			return fmt.Errorf("%s exists, but no service uses it, perhaps because an earlier init was interrupted: run the same command with --force", path)
 		}
 		if c.Init.DNS && c.Init.Service+c.Init.Voters+c.Init.Join == "" {

@@ -21,6 +21,7 @@ import (
 	"murakumo/internal/lib/textfile"
 	"murakumo/internal/node/daemon"
 	"murakumo/internal/report/control"
+	"murakumo/internal/tool/ownunit"
 )
 
 // initAgain adds a service and the voters to a host that is set up. It writes only new files, after all checks. It
@@ -262,9 +263,9 @@ type hostDaemon struct {
 }
 
 func findDaemon(ctx context.Context, path string, cfg *config.Config) hostDaemon {
-	d := hostDaemon{path: path, systemd: path == config.DefaultPath && hasSystemd()}
+	d := hostDaemon{path: path, systemd: path == config.DefaultPath && ownunit.HasSystemd()}
 	if d.systemd {
-		if d.pid = mainPID(ctx); d.pid != 0 {
+		if d.pid = ownunit.MainPID(ctx); d.pid != 0 {
 			return d
 		}
 	}

@@ -1,14 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"os/exec"
-	"strconv"
-	"strings"
 	"time"
 
 	"murakumo/internal/config"
@@ -16,35 +14,15 @@ import (
 	"murakumo/internal/report/cli"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
+	"murakumo/internal/tool/ownunit"
 )
 
 // This file starts the daemon, and shows the cluster that it has joined.
 
-func hasSystemd() bool {
-	_, err := os.Stat("/run/systemd/system")
-	return err == nil
-}
-
-func systemctl(ctx context.Context, args ...string) error {
-	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
-	}
-	return nil
-}
-
-func hasUnit(ctx context.Context) bool { return systemctl(ctx, "cat", "murakumo") == nil }
-
-// mainPID returns the process of the unit, 0 if it does not run.
-func mainPID(ctx context.Context) int {
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--property=MainPID", "murakumo").Output()
-	pid, _ := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(string(out)), "MainPID="))
-	return pid
-}
-
 // startService starts the daemon: as a service, or in the background if this host has no systemd or the
 // configuration has another path than that of the unit.
 func (c *commandLine) startService(ctx context.Context, path string, std stdio) error {
-	if path != config.DefaultPath || !hasSystemd() {
+	if path != config.DefaultPath || !ownunit.HasSystemd() {
 		exe, err := os.Executable()
 		if err != nil {
 			return fmt.Errorf("find the program itself: %w", err)
@@ -53,16 +31,16 @@ func (c *commandLine) startService(ctx context.Context, path string, std stdio) 
 		cmd.Stdout, cmd.Stderr = std.out, std.err
 		return cmd.Run()
 	}
-	if !hasUnit(ctx) {
-		if err := (install{}).run(stdio{std.in, new(bytes.Buffer), std.err}); err != nil {
+	if !ownunit.Exists(ctx) {
+		if err := ownunit.Install("", false, io.Discard); err != nil {
 			return err
 		}
-		if err := systemctl(ctx, "daemon-reload"); err != nil {
+		if err := ownunit.Systemctl(ctx, "daemon-reload"); err != nil {
 			return err
 		}
 	}
 	for _, command := range []string{"enable", "restart"} {
-		if err := systemctl(ctx, command, "murakumo"); err != nil {
+		if err := ownunit.Systemctl(ctx, command, "murakumo"); err != nil {
 			return err
 		}
 	}

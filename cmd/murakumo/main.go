@@ -31,6 +31,7 @@ import (
 	"murakumo/internal/node/daemon"
 	"murakumo/internal/report/cli"
 	"murakumo/internal/tool/dev"
+	"murakumo/internal/tool/ownunit"
 	"murakumo/packaging"
 )
 
@@ -43,6 +44,13 @@ const statusRemoved = 5
 const statusNotConfigured = 6
 
 var errNotConfigured = fmt.Errorf("%s does not exist yet: run murakumo init, or murakumo dev for a cluster to try", config.DefaultPath)
+
+// installName is the name of the original program's installer. It is a link to this
+// program.
+const installName = "murakumo-install-init-script"
+
+// installCommand is the subcommand that does the same.
+const installCommand = "install-init-script"
 
 // version is set by the linker, or by main.
 var version string
@@ -105,7 +113,7 @@ func run(ctx context.Context, args []string, std stdio) int {
 	case c.Schema:
 		fmt.Fprintf(std.out, "%s", config.Schema())
 	case c.command == installCommand:
-		err = c.InstallInitScript.run(std)
+		err = ownunit.Install(c.InstallInitScript.Root, c.InstallInitScript.Force, std.out)
 	case c.command == "init":
 		err = c.init(ctx, std)
 	case c.command == "try-checks":

@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/node/health"
+	"murakumo/internal/tool/ownunit"
 )
 
 // tryCommand are the flags of `murakumo try-checks`.
@@ -59,7 +60,7 @@ func (c *commandLine) tryChecks(ctx context.Context, std stdio) error {
 		}
 	}
 	run := runTrials
-	if path == config.DefaultPath && hasSystemd() && hasUnit(ctx) {
+	if path == config.DefaultPath && ownunit.HasSystemd() && ownunit.Exists(ctx) {
 		run = runTrialsInUnit
 	}
 	failures, err := run(ctx, trials)

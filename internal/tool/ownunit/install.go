@@ -1,34 +1,23 @@
-package main
+package ownunit
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"murakumo/internal/config/setup"
 	"murakumo/internal/lib/program"
 	"murakumo/internal/lib/textfile"
+	"murakumo/internal/lib/wholefile"
 	"murakumo/packaging"
 )
 
-// installName is the name of the original program's installer. It is a link to this
-// program.
-const installName = "murakumo-install-init-script"
-
-// installCommand is the subcommand that does the same.
-const installCommand = "install-init-script"
-
-type install struct {
-	Root  string `placeholder:"PATH" help:"install below this folder instead of /"`
-	Force bool   `help:"replace a different unit"`
-}
-
-// unitPrograms returns the paths of the daemon and of mrkmctl for the unit, or what is wrong with them.
-func unitPrograms() (exe, control string, err error) {
+// Programs returns the paths of the daemon and of mrkmctl for the unit, or what is wrong with them.
+func Programs() (exe, control string, err error) {
 	exe, err = os.Executable()
 	if err == nil {
 		exe, err = filepath.EvalSymlinks(exe)
@@ -49,17 +38,18 @@ func unitPrograms() (exe, control string, err error) {
 	return exe, control, nil
 }
 
-// run installs the systemd unit for this program at its current path, and prints the
-// next steps. It starts nothing.
-func (i install) run(std stdio) error {
-	exe, control, err := unitPrograms()
+// Install installs the systemd unit for this program at its current path, and prints the
+// next steps. It starts nothing. below is the folder that stands for /, or "". With force, it
+// replaces a different unit.
+func Install(below string, force bool, out io.Writer) error {
+	exe, control, err := Programs()
 	if err != nil {
 		return err
 	}
 	unit := strings.NewReplacer(packaging.Program, exe, packaging.Control, control).Replace(packaging.Unit)
-	root, err := filepath.Abs(cmp.Or(i.Root, "/"))
+	root, err := filepath.Abs(cmp.Or(below, "/"))
 	if err != nil {
-		return fmt.Errorf("%s: %w", i.Root, err)
+		return fmt.Errorf("%s: %w", below, err)
 	}
 	path := filepath.Join(root, "etc/systemd/system/murakumo.service")
 	existing, _, err := textfile.Read(path, textfile.MaxSize)
@@ -68,17 +58,21 @@ func (i install) run(std stdio) error {
 	}
 	switch {
 	case err == nil && string(existing) == unit:
-		fmt.Fprintf(std.out, "%s is already installed\n", path)
+		fmt.Fprintf(out, "%s is already installed\n", path)
 		return nil
-	case err == nil && !i.Force:
+	case err == nil && !force:
 		return fmt.Errorf("%s exists and is different; compare it, then use --force, or move your changes to %s.d/", path, path)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("read the existing unit: %w", err)
 	}
-	if err := write(setup.File{Path: path, Text: unit, Mode: 0o644}); err != nil {
+	err = os.MkdirAll(filepath.Dir(path), 0o755)
+	if err == nil {
+		err = wholefile.Write(path, strings.NewReader(unit), wholefile.Options{Mode: 0o644})
+	}
+	if err != nil {
 		return fmt.Errorf("install the unit: %w", err)
 	}
-	fmt.Fprintf(std.out, `installed %s
+	fmt.Fprintf(out, `installed %s
 next:
   mrkmctl configtest
   systemctl daemon-reload
@@ -86,7 +80,7 @@ next:
 `, path)
 	old := filepath.Join(root, "etc/init.d/murakumo")
 	if _, err := os.Stat(old); err == nil {
-		fmt.Fprintf(std.out, "%s belongs to the original program: stop it first (%s stop), then remove it\n", old, old)
+		fmt.Fprintf(out, "%s belongs to the original program: stop it first (%s stop), then remove it\n", old, old)
 	}
 	return nil
 }
