@@ -62,6 +62,17 @@ type flags struct {
 	} `cmd:"" hidden:""`
 }
 
+// tryCommand are the flags of `murakumo try-checks`.
+type tryCommand struct {
+	From string `placeholder:"PATH" default:"/etc/keepalived/keepalived.conf" help:"the file that init has translated"`
+}
+
+// Help is the rest of the help text.
+func (tryCommand) Help() string {
+	return "It runs each check once, as the daemon would, and fails if a result differs from the last one of keepalived. " +
+		"murakumo init --from prints it among the commands that stop keepalived."
+}
+
 // install are the flags of `murakumo install-init-script`.
 type install struct {
 	Root  string `placeholder:"PATH" help:"install below this folder instead of /"`

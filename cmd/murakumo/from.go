@@ -20,6 +20,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/shell"
+	"murakumo/internal/tool/changeover"
 	"murakumo/internal/tool/ownunit"
 )
 
@@ -30,13 +31,13 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	if err != nil {
 		return err
 	}
-	file, err := readKeepalived(ctx, from)
+	file, err := changeover.Read(ctx, from)
 	if err != nil {
 		return err
 	}
-	old, other := running(ctx, path), int(file.process)
-	here := thisHost(old)
-	tr, err := file.translate(here)
+	old, other := running(ctx, path), file.PID()
+	here := changeover.ThisHost(old)
+	tr, err := file.Translate(here)
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	if here.Cluster, err = askCluster(ctx, h, key); err != nil {
 		return err
 	}
-	if tr, err = file.translate(here); err != nil {
+	if tr, err = file.Translate(here); err != nil {
 		return err
 	}
 	h.Translated = tr.Text
@@ -83,7 +84,7 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 
 	c.tell(tr, h, std)
 	if change() == setup.Correct {
-		return blocked(tr, from)
+		return changeover.Blocked(tr, from)
 	}
 	if err := save(path, key, source, plan, cfg, std); err != nil {
 		return err
@@ -128,7 +129,7 @@ func testCommand(path, from string) string {
 	if path != config.DefaultPath {
 		test, try = fmt.Sprintf("%s %s", test, shell.Word(path)), fmt.Sprintf("%s -c %s", try, shell.Word(path))
 	}
-	if from != keepalivedConf {
+	if from != changeover.DefaultFile {
 		try += fmt.Sprintf(" --from %s", shell.Word(from))
 	}
 	return test + " && " + try
@@ -182,13 +183,6 @@ func (c *commandLine) tell(tr keepalived.Translation, h setup.Host, std stdio) {
 			fmt.Fprintf(std.out, "look at        %s\n", r)
 		}
 	}
-}
-
-// blocked returns the error for a translation whose remarks prevent the change-over.
-func blocked(tr keepalived.Translation, from string) error {
-	return fmt.Errorf("nothing was changed, because a service would break. Correct this:\n%s\n\n"+
-		"Then run the same command again, and it goes on with the change-over. To leave %s as it is, correct a copy in its directory, and name that after --from",
-		said(slices.DeleteFunc(slices.Clone(tr.Remarks), func(r keepalived.Remark) bool { return !r.Blocks })), from)
 }
 
 // asRemarks returns what mrkmctl configtest would find in the new configuration, such as a missing program.

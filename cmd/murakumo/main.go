@@ -30,6 +30,7 @@ import (
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
 	"murakumo/internal/report/cli"
+	"murakumo/internal/tool/changeover"
 	"murakumo/internal/tool/dev"
 	"murakumo/internal/tool/ownunit"
 	"murakumo/packaging"
@@ -117,9 +118,10 @@ func run(ctx context.Context, args []string, std stdio) int {
 	case c.command == "init":
 		err = c.init(ctx, std)
 	case c.command == "try-checks":
-		err = c.tryChecks(ctx, std)
-	case c.command == printTrialsCommand:
-		err = printTrials(ctx, std)
+		path, opts := c.options()
+		err = changeover.TryChecks(ctx, c.TryChecks.From, path, opts, std.out)
+	case c.command == changeover.PrintTrialsCommand:
+		err = changeover.PrintTrials(ctx, std.out)
 	case c.command == "gate":
 		err = c.Gate.run(gate.Gates{}, std)
 	case c.command == "dev":

@@ -11,7 +11,7 @@ import (
 // unbounded matches the lines that may read a whole file without a limit.
 var unbounded = regexp.MustCompile(strings.Join([]string{
 	`ReadFile\((fmt\.Sprintf\()?"/(proc|etc|run)/`, // files of the system
-	`^(cmd/murakumo/fromprocess|internal/host/(systemd/(client|hung)|watchdog/watchdog)|internal/lib/ports/ports)\.go:`,                 // they search /proc or /sys
+	`^(internal/tool/changeover/process|internal/host/(systemd/(client|hung)|watchdog/watchdog)|internal/lib/ports/ports)\.go:`,         // they search /proc or /sys
 	`^(internal/tool/dev/dev|internal/report/journal/(journal|file)|internal/cluster/state/state|internal/host/systemd/stoporder)\.go:`, // what the daemon itself wrote
 	`^internal/(testkit|serve/dns/dnstest|ec2/ec2test)/`,                                                                                // for tests
 	`^internal/database/`, // files of servers have rules of their own

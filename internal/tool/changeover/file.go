@@ -1,4 +1,4 @@
-package main
+package changeover
 
 import (
 	"cmp"
@@ -28,8 +28,8 @@ import (
 // maxKeepalived is the limit in bytes of a keepalived.conf together with the files that it includes.
 const maxKeepalived = 4 << 20
 
-// keepalivedFile is a keepalived.conf with the files that it includes.
-type keepalivedFile struct {
+// File is a keepalived.conf with the files that it includes.
+type File struct {
 	path       string
 	statements []*keepalived.Statement
 	remarks    []keepalived.Remark
@@ -39,8 +39,9 @@ type keepalivedFile struct {
 	dump func() (*keepalived.Dump, error)
 }
 
-func readKeepalived(ctx context.Context, path string) (keepalivedFile, error) {
-	f := keepalivedFile{path: path, process: findKeepalived(path)}
+// Read reads a keepalived.conf as the keepalived of this host does.
+func Read(ctx context.Context, path string) (File, error) {
+	f := File{path: path, process: findKeepalived(path)}
 	f.start = startOf(ctx, f.process)
 	f.dump = sync.OnceValues(func() (*keepalived.Dump, error) { return f.process.dump(ctx) })
 	text, err := textfile.ReadStream(path, maxKeepalived)
@@ -69,22 +70,25 @@ func readKeepalived(ctx context.Context, path string) (keepalivedFile, error) {
 	return f, nil
 }
 
+// PID returns the main process of keepalived, or 0 if none runs.
+func (f File) PID() int { return int(f.process) }
+
 // onHost returns a host with the flags of its keepalived.
-func (f keepalivedFile) onHost(host keepalived.Host) keepalived.Host {
+func (f File) onHost(host keepalived.Host) keepalived.Host {
 	host.Flags = f.start.flags
 	return host
 }
 
-// translate returns the translation for a host, or an error if it is empty or a remark blocks.
-func (f keepalivedFile) translate(host keepalived.Host) (keepalived.Translation, error) {
+// Translate returns the translation for a host, or an error if it is empty or a remark blocks.
+func (f File) Translate(host keepalived.Host) (keepalived.Translation, error) {
 	tr := keepalived.Translate(f.statements, f.onHost(host))
 	tr.Remarks = slices.Concat(f.remarks, tr.Remarks)
-	if other := f.start.flags.File(); f.path == keepalivedConf && other != "" && !f.start.uses(f.path) {
+	if other := f.start.flags.File(); f.path == DefaultFile && other != "" && !f.start.uses(f.path) {
 		return tr, fmt.Errorf("nothing was changed, because keepalived does not read %s: %s has -f %s. Name that file after --from", f.path, f.start.flags.Source, other)
 	}
 	switch {
 	case tr.Blocked():
-		return tr, blocked(tr, f.path)
+		return tr, Blocked(tr, f.path)
 	case tr.Text == "":
 		return tr, fmt.Errorf("%s has no vrrp_instance and no virtual_server that could be translated%s", f.path, said(tr.Remarks))
 	case f.process == 0 || !tr.HasInstances():
@@ -97,7 +101,7 @@ func (f keepalivedFile) translate(host keepalived.Host) (keepalived.Translation,
 
 // compare returns an error if keepalived runs with this file, and has understood it in another way. A copy differs on purpose, so
 // its differences are advice.
-func (f keepalivedFile) compare(tr keepalived.Translation, host keepalived.Host) ([]keepalived.Remark, error) {
+func (f File) compare(tr keepalived.Translation, host keepalived.Host) ([]keepalived.Remark, error) {
 	dump, err := f.dump()
 	if err != nil {
 		return []keepalived.Remark{{Place: keepalived.Place{File: f.path}, Text: fmt.Sprintf("is not compared with the running keepalived: %v", err)}}, nil
@@ -115,9 +119,9 @@ func (f keepalivedFile) compare(tr keepalived.Translation, host keepalived.Host)
 	return remarks, nil
 }
 
-// thisHost returns what a translation has to know about this host. daemon is the configuration of
+// ThisHost returns what a translation has to know about this host. daemon is the configuration of
 // a daemon that runs here already, or nil. Its ports are not in the way.
-func thisHost(daemon *config.Config) keepalived.Host {
+func ThisHost(daemon *config.Config) keepalived.Host {
 	own := machine.OwnAddresses()
 	return keepalived.Host{
 		Find: func(name string) string {
@@ -178,4 +182,11 @@ func said(remarks []keepalived.Remark) string {
 		text.WriteString("\n" + r.String())
 	}
 	return text.String()
+}
+
+// Blocked returns the error for a translation whose remarks prevent the change-over.
+func Blocked(tr keepalived.Translation, from string) error {
+	return fmt.Errorf("nothing was changed, because a service would break. Correct this:\n%s\n\n"+
+		"Then run the same command again, and it goes on with the change-over. To leave %s as it is, correct a copy in its directory, and name that after --from",
+		said(slices.DeleteFunc(slices.Clone(tr.Remarks), func(r keepalived.Remark) bool { return !r.Blocks })), from)
 }

@@ -1,8 +1,9 @@
-package main
+package changeover
 
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"path/filepath"
 	"strings"
@@ -18,32 +19,21 @@ import (
 	"murakumo/internal/tool/ownunit"
 )
 
-// tryCommand are the flags of `murakumo try-checks`.
-type tryCommand struct {
-	From string `placeholder:"PATH" default:"/etc/keepalived/keepalived.conf" help:"the file that init has translated"`
-}
-
-// Help is the rest of the help text.
-func (tryCommand) Help() string {
-	return "It runs each check once, as the daemon would, and fails if a result differs from the last one of keepalived. " +
-		"murakumo init --from prints it among the commands that stop keepalived."
-}
-
-// tryChecks returns an error if a check would decide in another way than under the running keepalived.
-func (c *commandLine) tryChecks(ctx context.Context, std stdio) error {
-	from, err := filepath.Abs(c.TryChecks.From)
+// TryChecks returns an error if a check would decide in another way than under the running
+// keepalived. from is the keepalived.conf, and path the configuration that was made from it.
+func TryChecks(ctx context.Context, from, path string, opts config.Options, out io.Writer) error {
+	from, err := filepath.Abs(from)
 	if err != nil {
 		return err
 	}
-	file, err := readKeepalived(ctx, from)
+	file, err := Read(ctx, from)
 	if err != nil {
 		return err
 	}
 	if file.process == 0 {
-		fmt.Fprintln(std.out, "keepalived does not run here, so there is nothing to compare the checks with.")
+		fmt.Fprintln(out, "keepalived does not run here, so there is nothing to compare the checks with.")
 		return nil
 	}
-	path, opts := c.options()
 	cfg, err := config.Load(path, opts)
 	if err != nil {
 		return err
@@ -52,11 +42,11 @@ func (c *commandLine) tryChecks(ctx context.Context, std stdio) error {
 	if len(trials) == 0 {
 		return nil
 	}
-	tr := keepalived.Translate(file.statements, file.onHost(thisHost(nil)))
+	tr := keepalived.Translate(file.statements, file.onHost(ThisHost(nil)))
 	var dump *keepalived.Dump
 	if tr.HasInstances() {
 		if dump, err = file.dump(); err != nil {
-			fmt.Fprintf(std.out, "The results of keepalived are not known, so each check has to pass: %v\n", err)
+			fmt.Fprintf(out, "The results of keepalived are not known, so each check has to pass: %v\n", err)
 		}
 	}
 	run := runTrials
@@ -72,7 +62,7 @@ func (c *commandLine) tryChecks(ctx context.Context, std stdio) error {
 			"Correct the script, or the check in %s. If the service has just changed, run the same commands again. "+
 			"If the difference is right, run them without try-checks", strings.Join(found, "\n"), path)
 	}
-	fmt.Fprintf(std.out, "No check differs from keepalived (%d tried).\n", len(trials))
+	fmt.Fprintf(out, "No check differs from keepalived (%d tried).\n", len(trials))
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package main
+package changeover
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"regexp"
@@ -14,13 +15,12 @@ import (
 	"github.com/coreos/go-systemd/v22/unit"
 
 	"murakumo/internal/config"
-	"murakumo/internal/node/lifecycle"
 )
 
 // This file tries the checks in a unit like that of the daemon. In the operator's shell they would have other variables, limits and rights.
 
-// printTrialsCommand is the hidden command that runs in that unit.
-const printTrialsCommand = "print-trials"
+// PrintTrialsCommand is the hidden command that runs in that unit.
+const PrintTrialsCommand = "print-trials"
 
 // lifecycle matches the settings of a unit that are about its start and end, and not about what its processes may do.
 var lifecycle = regexp.MustCompile(`^(Exec(Start|Stop|Reload|Condition).*|Type|Notify.*|Restart.*|Watchdog.*|Timeout.*|SuccessExitStatus|` +
@@ -60,7 +60,7 @@ func runTrialsInUnit(ctx context.Context, trials []trial) (failures []string, _ 
 	defer out.Close()
 	name := fmt.Sprintf("murakumo-trials-%d", os.Getpid()) // an earlier unit stays while a service runs that a check has started
 	flags = append(flags, "--unit="+name, "--collect", "--property=Type=oneshot",
-		"--property=StandardOutput=file:"+out.Name(), "--property=StandardError=journal", self, printTrialsCommand)
+		"--property=StandardOutput=file:"+out.Name(), "--property=StandardError=journal", self, PrintTrialsCommand)
 	if said, err := exec.CommandContext(ctx, "systemd-run", flags...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("a unit with the settings of murakumo.service has failed (%w): %s", err, bytes.TrimSpace(said))
 	}
@@ -73,8 +73,8 @@ func runTrialsInUnit(ctx context.Context, trials []trial) (failures []string, _ 
 	return failures, nil
 }
 
-// printTrials prints the results of runTrials as JSON.
-func printTrials(ctx context.Context, std stdio) error {
+// PrintTrials prints the results of runTrials as JSON.
+func PrintTrials(ctx context.Context, out io.Writer) error {
 	cfg, err := config.Load(config.DefaultPath, config.Options{})
 	if err != nil {
 		return err
@@ -83,5 +83,5 @@ func printTrials(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(std.out).Encode(failures)
+	return json.NewEncoder(out).Encode(failures)
 }

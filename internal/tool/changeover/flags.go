@@ -1,4 +1,4 @@
-package main
+package changeover
 
 import (
 	"cmp"
@@ -17,8 +17,8 @@ import (
 
 // This file finds the command line of keepalived.
 
-// keepalivedConf is the file that keepalived reads without -f. One that is built from source has it below /usr/local.
-const keepalivedConf = "/etc/keepalived/keepalived.conf"
+// DefaultFile is the file that keepalived reads without -f. One that is built from source has it below /usr/local.
+const DefaultFile = "/etc/keepalived/keepalived.conf"
 
 // keepalivedStart is how keepalived starts on this host.
 type keepalivedStart struct {
@@ -30,7 +30,7 @@ type keepalivedStart struct {
 func (s keepalivedStart) uses(path string) bool {
 	files := []string{s.flags.File()}
 	if files[0] == "" {
-		files = []string{keepalivedConf, "/usr/local" + keepalivedConf}
+		files = []string{DefaultFile, "/usr/local" + DefaultFile}
 	} else if !filepath.IsAbs(files[0]) {
 		files[0] = filepath.Join(cmp.Or(s.folder, "/"), files[0])
 	}
