@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/lib/optparse"
 	"murakumo/internal/lib/reference"
+	"murakumo/internal/tool/initialize"
 )
 
 // flags is the command line. Letters and long names are those of the original program.
@@ -45,9 +46,9 @@ type flags struct {
 	PingInitNodes        toggle  `short:"V" help:"wait until one of the initial nodes responds"`
 	GossipStartDelay     setting `short:"D" placeholder:"TIME" help:"wait before gossip starts (0)"`
 
-	Run  struct{}    `cmd:"" default:"1" hidden:""`
-	Init initCommand `cmd:"" example:"init --service web --vip 10.0.0.100/24 --check 'tcp_check 80'" help:"configure and start this host; with --join, it joins a cluster"`
-	Dev  struct{}    `cmd:"" help:"run a cluster of three nodes on 127.0.0.x for experiments; it needs neither root nor a configuration"`
+	Run  struct{}         `cmd:"" default:"1" hidden:""`
+	Init initialize.Flags `cmd:"" example:"init --service web --vip 10.0.0.100/24 --check 'tcp_check 80'" help:"configure and start this host; with --join, it joins a cluster"`
+	Dev  struct{}         `cmd:"" help:"run a cluster of three nodes on 127.0.0.x for experiments; it needs neither root nor a configuration"`
 
 	Gate gateCommand `cmd:"" example:"gate --open files" help:"show which units can start on this host; --open is for a cluster that is beyond help"`
 

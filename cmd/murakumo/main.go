@@ -32,6 +32,7 @@ import (
 	"murakumo/internal/report/cli"
 	"murakumo/internal/tool/changeover"
 	"murakumo/internal/tool/dev"
+	"murakumo/internal/tool/initialize"
 	"murakumo/internal/tool/ownunit"
 	"murakumo/packaging"
 )
@@ -116,7 +117,8 @@ func run(ctx context.Context, args []string, std stdio) int {
 	case c.command == installCommand:
 		err = ownunit.Install(c.InstallInitScript.Root, c.InstallInitScript.Force, std.out)
 	case c.command == "init":
-		err = c.init(ctx, std)
+		path, _ := c.options()
+		err = initialize.Run(ctx, c.Init, initialize.Options{Path: path, Settings: c.settings, In: std.in, Out: std.out, Err: std.err})
 	case c.command == "try-checks":
 		path, opts := c.options()
 		err = changeover.TryChecks(ctx, c.TryChecks.From, path, opts, std.out)

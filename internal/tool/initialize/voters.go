@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"context"
@@ -77,11 +77,11 @@ func (v chosenVoters) print(std stdio) {
 
 // findVoters adds the flag and the cluster to the sources, and chooses. It asks on a terminal if none of them has voters.
 // contact is a configuration with the key and the gossip port of the cluster, and keyFrom is where that key comes from.
-func (c *commandLine) findVoters(ctx context.Context, h setup.Host, s voterSources, contact config.Config, keyFrom string, std stdio) (v chosenVoters, err error) {
-	if s.flag, err = parseVoters(c.Init.Voters); err != nil {
+func (c *command) findVoters(ctx context.Context, h setup.Host, s voterSources, contact config.Config, keyFrom string, std stdio) (v chosenVoters, err error) {
+	if s.flag, err = parseVoters(c.Voters); err != nil {
 		return v, err
 	}
-	if s.join = c.Init.Join; s.join != "" {
+	if s.join = c.Join; s.join != "" {
 		// A host that is alone by mistake would take the virtual IP from the cluster.
 		contact.InitialNodes = splitList(s.join)
 		switch s.cluster, err = gossip.AskVoters(ctx, &contact); {
@@ -111,7 +111,7 @@ var standIns = []netip.Addr{netip.MustParseAddr("192.0.2.1"), netip.MustParseAdd
 
 // firstVoters is findVoters for a host that gets its whole configuration. old is that of the running daemon, nil for none.
 // It also returns a configuration with which the host can ask the cluster.
-func (c *commandLine) firstVoters(ctx context.Context, h setup.Host, old *config.Config, key setup.File, source string, std stdio) (chosenVoters, *config.Config, error) {
+func (c *command) firstVoters(ctx context.Context, h setup.Host, old *config.Config, key setup.File, source string, std stdio) (chosenVoters, *config.Config, error) {
 	h.Voters = standIns
 	plan := setup.Decide(h)
 	cfg, err := check(h, plan, key, config.Options{})

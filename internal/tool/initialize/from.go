@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"context"
@@ -26,8 +26,8 @@ import (
 
 // initFrom configures this host as its keepalived.conf does. It never stops keepalived, and starts no daemon beside it: two
 // programs would add and remove the same addresses.
-func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) error {
-	from, err := filepath.Abs(c.Init.From)
+func (c *command) initFrom(ctx context.Context, path string, std stdio) error {
+	from, err := filepath.Abs(c.From)
 	if err != nil {
 		return err
 	}
@@ -41,14 +41,14 @@ func (c *commandLine) initFrom(ctx context.Context, path string, std stdio) erro
 	if err != nil {
 		return err
 	}
-	h := setup.Host{Config: path, Join: c.Init.Join, Flags: slices.Clone(c.settings), From: from, Translated: tr.Text, DNS: c.Init.DNS}
+	h := setup.Host{Config: path, Join: c.Join, Flags: slices.Clone(c.settings), From: from, Translated: tr.Text, DNS: c.DNS}
 	if info, err := os.Stat(from); err == nil {
 		h.Private = info.Mode()&0o004 == 0
 	}
 	if h.Address, err = c.addressFrom(tr, std); err != nil {
 		return err
 	}
-	h.Peers = peersFrom(c.Init.Peers, tr, h.Address)
+	h.Peers = peersFrom(c.Peers, tr, h.Address)
 	if h.Parts, err = readParts(path); err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ active host fails before all have changed, one with keepalived and one with Mura
 `
 
 // tell prints what the translation found.
-func (c *commandLine) tell(tr keepalived.Translation, h setup.Host, std stdio) {
+func (c *command) tell(tr keepalived.Translation, h setup.Host, std stdio) {
 	name, _ := os.Hostname()
 	fmt.Fprintf(std.out, "this host      %s, %s\n", h.Address, name)
 	if tr.Unneeded != nil {
@@ -198,8 +198,8 @@ func asRemarks(mistakes config.Errors, h setup.Host) (all []keepalived.Remark) {
 }
 
 // addressFrom returns the address of this host for the others: the one from which keepalived sends.
-func (c *commandLine) addressFrom(tr keepalived.Translation, std stdio) (netip.Addr, error) {
-	if c.Host.given {
+func (c *command) addressFrom(tr keepalived.Translation, std stdio) (netip.Addr, error) {
+	if _, given := c.setting("host"); given {
 		return c.ownAddress("", nil, std)
 	}
 	if a := tr.Address; a.IsValid() {
@@ -217,7 +217,7 @@ func (c *commandLine) addressFrom(tr keepalived.Translation, std stdio) (netip.A
 			}
 		}
 	}
-	first := c.Init.Join
+	first := c.Join
 	if first == "" && len(tr.Peers) > 0 {
 		first = tr.Peers[0].String()
 	}

@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ import (
 
 // initAgain adds a service and the voters to a host that is set up. It writes only new files, after all checks. It
 // reloads the daemon if that is enough and changes nothing else. A restart is left to the operator.
-func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) error {
+func (c *command) initAgain(ctx context.Context, path string, std stdio) error {
 	opts := config.Options{RunInit: true, Context: ctx, Daemon: os.Geteuid() == 0}
 	now, err := config.Load(path, opts)
 	if err != nil {
@@ -35,7 +35,7 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	if err := c.checkSettings(now, opts); err != nil {
 		return err
 	}
-	h := setup.Host{Config: path, Address: now.Host.Addrs[0], Join: c.Init.Join, DNS: c.Init.DNS}
+	h := setup.Host{Config: path, Address: now.Host.Addrs[0], Join: c.Join, DNS: c.DNS}
 	if h.Parts, err = readParts(path); err != nil {
 		return err
 	}
@@ -45,9 +45,9 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	}
 	h.Parts = append(h.Parts, setup.File{Path: path, Text: string(text)})
 
-	name := catalog.WithoutDomain(strings.ToLower(c.Init.Service), now.Domain)
+	name := catalog.WithoutDomain(strings.ToLower(c.Service), now.Domain)
 	has := cmp.Or(now.Duty(name), new(config.Duty)).Database
-	if h.Service, err = c.Init.service(has); err != nil {
+	if h.Service, err = c.service(has); err != nil {
 		return err
 	}
 	isRepeated := now.HasAlias(name)
@@ -91,7 +91,7 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 	if err != nil {
 		return err
 	}
-	if err := c.Init.checkWatchdog(next); err != nil {
+	if err := c.checkWatchdog(next); err != nil {
 		return err
 	}
 	if err := own.verify(next); err != nil {
@@ -153,8 +153,8 @@ func (c *commandLine) initAgain(ctx context.Context, path string, std stdio) err
 }
 
 // checkSettings returns an error if a flag of the daemon contradicts the files. The command for the next host can have such flags.
-func (c *commandLine) checkSettings(now *config.Config, opts config.Options) error {
-	if c.Init.DNS && now.Port == 0 {
+func (c *command) checkSettings(now *config.Config, opts config.Options) error {
+	if c.DNS && now.Port == 0 {
 		return fmt.Errorf("nothing was changed, because this host is set up without DNS: leave --dns out. Or, %s", howToServeDNS(now.Path))
 	}
 	for _, f := range c.settings {
@@ -175,9 +175,9 @@ func (c *commandLine) checkSettings(now *config.Config, opts config.Options) err
 }
 
 // checkRepeated returns an error unless the host has the service as the flags describe it. It notes the key of a database for the next host.
-func (c *commandLine) checkRepeated(h *setup.Host, now *config.Config, name string) error {
+func (c *command) checkRepeated(h *setup.Host, now *config.Config, name string) error {
 	s := h.Service
-	if s.Name = name; c.Init.DatabaseKey {
+	if s.Name = name; c.DatabaseKey {
 		s.Key = strings.TrimSpace(newSecret()) // any key will do
 	}
 	text := fmt.Sprintf("auth-key: unused\nhost: %v, %s\narbiter: {voters: [%s]}\n%s", h.Address, now.Host.Name, addresses(standIns), s.Text())

@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 // This file checks the flags --unit and --fence.
 
 // units returns the names of --unit, in their order.
-func (c *initCommand) units() []string {
+func (c *Flags) units() []string {
 	if c.Unit == nil {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (c *initCommand) units() []string {
 }
 
 // checkUnitFlags returns an error if other flags contradict the units, or this host cannot start them.
-func (c *initCommand) checkUnitFlags(ctx context.Context) error {
+func (c *Flags) checkUnitFlags(ctx context.Context) error {
 	names := c.units()
 	switch kind, _ := c.database(); {
 	case c.Fence != "" && c.Fence != "watchdog":
@@ -60,7 +60,7 @@ func (c *initCommand) checkUnitFlags(ctx context.Context) error {
 }
 
 // checkWatchdog returns an error if this host lacks the watchdog for --fence.
-func (c *initCommand) checkWatchdog(cfg *config.Config) error {
+func (c *Flags) checkWatchdog(cfg *config.Config) error {
 	if c.Fence == "" {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"cmp"
@@ -77,7 +77,7 @@ func surveyKey(ctx context.Context, contact config.Config, join, service string)
 // databaseKey returns the key of the database, and adds it to the service. A new database gets a new key. Any
 // other one stays as it is, with a key or without: a host that differed would be no data host. unasked are
 // the keys of the cluster if init has not asked for one.
-func (c *commandLine) databaseKey(h *setup.Host, survey func() keySurvey, std stdio, unasked ...string) (ownKey, error) {
+func (c *command) databaseKey(h *setup.Host, survey func() keySurvey, std stdio, unasked ...string) (ownKey, error) {
 	if h.Service.Database == "" {
 		return ownKey{}, nil
 	}
@@ -92,9 +92,9 @@ func (c *commandLine) databaseKey(h *setup.Host, survey func() keySurvey, std st
 	found := survey()
 	use := found.use
 	switch {
-	case present != "", c.Init.DatabaseKey && c.Init.Join != "":
+	case present != "", c.DatabaseKey && c.Join != "":
 		use = withKey
-	case c.Init.DatabaseKey:
+	case c.DatabaseKey:
 	case use == withoutKey, use == newDatabase && mayExist:
 		return ownKey{}, nil
 	}

@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"bytes"
@@ -15,11 +15,11 @@ import (
 )
 
 // initDatabase writes the files of a data host as init does, and returns the key in them and the command for the next host.
-func initDatabase(path string, flags initCommand, cluster keyUse, input string) (key config.DatabaseKey, join string, err error) {
+func initDatabase(path string, flags Flags, cluster keyUse, input string) (key config.DatabaseKey, join string, err error) {
 	return initSurveyed(path, flags, keySurvey{use: cluster}, input)
 }
 
-func initSurveyed(path string, flags initCommand, cluster keySurvey, input string) (key config.DatabaseKey, join string, err error) {
+func initSurveyed(path string, flags Flags, cluster keySurvey, input string) (key config.DatabaseKey, join string, err error) {
 	h := setup.Host{
 		Config: path, Force: true, Join: flags.Join, Address: netip.MustParseAddr("10.0.0.1"),
 		Service: setup.Service{Name: "db", Database: "postgres", Data: "/data"},
@@ -30,8 +30,8 @@ func initSurveyed(path string, flags initCommand, cluster keySurvey, input strin
 	if err != nil {
 		return key, "", err
 	}
-	var c commandLine
-	c.Init = flags
+	var c command
+	c.Flags = flags
 	own, err := c.databaseKey(&h, func() keySurvey { return cluster }, std)
 	if err != nil {
 		return key, "", err
@@ -59,26 +59,26 @@ func initSurveyed(path string, flags initCommand, cluster keySurvey, input strin
 func TestInitDatabaseKey(t *testing.T) {
 	newHost := func() string { return filepath.Join(t.TempDir(), "m.yml") }
 	first := newHost()
-	key, join, err := initDatabase(first, initCommand{}, newDatabase, "")
+	key, join, err := initDatabase(first, Flags{}, newDatabase, "")
 	if err != nil || len(key.Secret) != 32 || !strings.Contains(join, " --database-key") || strings.Contains(join, key.Secret) {
 		t.Fatalf("the first host: %+v, %s, %v", key, join, err)
 	}
 	if info, err := os.Stat(key.File); err != nil || info.Mode() != 0o600 {
 		t.Errorf("%s: %v, %v", key.File, info, err)
 	}
-	if again, _, err := initDatabase(first, initCommand{}, newDatabase, ""); err != nil || again != key {
+	if again, _, err := initDatabase(first, Flags{}, newDatabase, ""); err != nil || again != key {
 		t.Errorf("--force: %+v, %v", again, err)
 	}
 	if err := os.WriteFile(first, []byte("a mistake: ["), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if again, _, err := initDatabase(first, initCommand{}, newDatabase, ""); err != nil || again != key {
+	if again, _, err := initDatabase(first, Flags{}, newDatabase, ""); err != nil || again != key {
 		t.Errorf("--force for a configuration with a mistake: %+v, %v", again, err)
 	}
 
 	const ofCluster = "the secret of the cluster\n"
 	// The flag is for a database that no daemon has published yet.
-	for cluster, joins := range map[keyUse]initCommand{newDatabase: {DatabaseKey: true, Join: "10.0.0.2"}, withKey: {Join: "10.0.0.2"}} {
+	for cluster, joins := range map[keyUse]Flags{newDatabase: {DatabaseKey: true, Join: "10.0.0.2"}, withKey: {Join: "10.0.0.2"}} {
 		if next, _, err := initDatabase(newHost(), joins, cluster, ofCluster+key.Secret+"\n"); err != nil || next.Secret != key.Secret {
 			t.Errorf("the next host: %+v, %v", next, err)
 		}
@@ -88,7 +88,7 @@ func TestInitDatabaseKey(t *testing.T) {
 			}
 		}
 	}
-	if other, _, err := initDatabase(newHost(), initCommand{Join: "10.0.0.2"}, newDatabase, ofCluster); err != nil || len(other.Secret) != 32 || other.Secret == key.Secret {
+	if other, _, err := initDatabase(newHost(), Flags{Join: "10.0.0.2"}, newDatabase, ofCluster); err != nil || len(other.Secret) != 32 || other.Secret == key.Secret {
 		t.Errorf("the first data host in a cluster: %+v, %v", other, err)
 	}
 }
@@ -97,7 +97,7 @@ func TestInitDatabaseKey(t *testing.T) {
 func TestInitKeepsSharedDatabase(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "m.yml")
 	file := setup.ServiceFile(path, "db")
-	run := func(when string, flags initCommand, cluster keyUse) string {
+	run := func(when string, flags Flags, cluster keyUse) string {
 		t.Helper()
 		if key, join, err := initDatabase(path, flags, cluster, "the secret of the cluster\n"); err != nil || key.Secret != "" || strings.Contains(join, "--database-key") {
 			t.Fatalf("%s: %+v, %s, %v", when, key, join, err)
@@ -105,24 +105,24 @@ func TestInitKeepsSharedDatabase(t *testing.T) {
 		text, _ := os.ReadFile(file)
 		return string(text)
 	}
-	text := run("a further data host", initCommand{Join: "10.0.0.2"}, withoutKey)
-	run("--force while no daemon responds", initCommand{}, newDatabase)
+	text := run("a further data host", Flags{Join: "10.0.0.2"}, withoutKey)
+	run("--force while no daemon responds", Flags{}, newDatabase)
 	if err := os.WriteFile(path, []byte("a mistake: ["), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run("--force for a configuration with a mistake", initCommand{}, newDatabase)
+	run("--force for a configuration with a mistake", Flags{}, newDatabase)
 	text += "      key: auth-key\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := run("shared on purpose", initCommand{}, newDatabase); got != text {
+	if got := run("shared on purpose", Flags{}, newDatabase); got != text {
 		t.Errorf("the file has become:\n%s", got)
 	}
 }
 
 func TestInitMakesNoSecondKey(t *testing.T) {
 	first := filepath.Join(t.TempDir(), "m.yml")
-	key, _, err := initDatabase(first, initCommand{}, newDatabase, "")
+	key, _, err := initDatabase(first, Flags{}, newDatabase, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestInitMakesNoSecondKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	const ofCluster = "the secret of the cluster\n"
-	joins, owner := initCommand{Join: "10.0.0.2"}, netip.MustParseAddr("10.0.0.2")
+	joins, owner := Flags{Join: "10.0.0.2"}, netip.MustParseAddr("10.0.0.2")
 	refusal := func(cluster keySurvey, input string) string {
 		t.Helper()
 		dir := t.TempDir()

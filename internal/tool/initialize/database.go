@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"cmp"
@@ -38,7 +38,7 @@ func (d *dataFolder) Decode(ctx *kong.DecodeContext) error {
 }
 
 // database returns the key of the database that the flags name, "" for none, and its data folder, configuration file or program.
-func (c *initCommand) database() (key, data string) {
+func (c *Flags) database() (key, data string) {
 	flags := map[string]dataFolder{"postgres": c.Postgres, "mysql": c.MySQL, "redis": c.Redis, "program": {c.Program != "", c.Program}}
 	for _, p := range product.All {
 		if flags[p.Key].given {
@@ -49,7 +49,7 @@ func (c *initCommand) database() (key, data string) {
 }
 
 // service returns the service that the flags describe. has is the database that this host has under that name, nil for none.
-func (c *initCommand) service(has *config.Database) (s setup.Service, err error) {
+func (c *Flags) service(has *config.Database) (s setup.Service, err error) {
 	s = setup.Service{Name: c.Service, VIP: c.VIP, Cloud: c.Cloud, Check: c.Check, Follow: c.Follow, Units: c.units(), Fence: c.Fence != ""}
 	s.Database, s.Data = c.database()
 	switch s.Chosen = s.Data != ""; {

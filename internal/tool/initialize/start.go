@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 
 // startService starts the daemon: as a service, or in the background if this host has no systemd or the
 // configuration has another path than that of the unit.
-func (c *commandLine) startService(ctx context.Context, path string, std stdio) error {
+func (c *command) startService(ctx context.Context, path string, std stdio) error {
 	if path != config.DefaultPath || !ownunit.HasSystemd() {
 		exe, err := os.Executable()
 		if err != nil {
@@ -62,26 +62,26 @@ func showPage(cfg *config.Config, std stdio) {
 }
 
 // showCluster waits for the cluster and the service, and prints the status and what is wrong.
-func (c *commandLine) showCluster(ctx context.Context, cfg *config.Config, h setup.Host, keyFile string, std stdio) error {
+func (c *command) showCluster(ctx context.Context, cfg *config.Config, h setup.Host, keyFile string, std stdio) error {
 	_, err := c.showProgress(ctx, cfg, h, keyFile, std)
 	return err
 }
 
 // showProgress is showCluster, and returns how far the set-up of the cluster is.
-func (c *commandLine) showProgress(ctx context.Context, cfg *config.Config, h setup.Host, keyFile string, std stdio) (progress, error) {
+func (c *command) showProgress(ctx context.Context, cfg *config.Config, h setup.Host, keyFile string, std stdio) (progress, error) {
 	client := control.NewClient(cfg.Socket)
 	service := h.Service.Name
 	if h.Service.Database != "" {
 		service = "" // it has no active host before an operator chooses the data
 	}
-	joined, problem := awaitTable(ctx, client, c.Init.Join != "", service, h.Service.Follow != "")
-	if joined && problem == "" && c.Init.From != "" && len(cfg.Duties) > 0 {
+	joined, problem := awaitTable(ctx, client, c.Join != "", service, h.Service.Follow != "")
+	if joined && problem == "" && c.From != "" && len(cfg.Duties) > 0 {
 		short, cancel := context.WithTimeout(ctx, 5*time.Second) // another machine may still have the address
-		_, problem = awaitTable(short, client, c.Init.Join != "", cfg.Duties[0].Name, false)
+		_, problem = awaitTable(short, client, c.Join != "", cfg.Duties[0].Name, false)
 		cancel()
 	}
 	// The hosts can know each other over TCP although a firewall blocks UDP, which a failover needs. The doctor finds that.
-	p, err := awaitProgress(ctx, client, cfg, joined && c.Init.Join != "")
+	p, err := awaitProgress(ctx, client, cfg, joined && c.Join != "")
 	if err != nil {
 		return p, err
 	}

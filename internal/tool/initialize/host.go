@@ -1,4 +1,4 @@
-package main
+package initialize
 
 import (
 	"cmp"
@@ -25,15 +25,15 @@ import (
 
 // inspectHost returns what decides about the configuration of this host. old is that of the running daemon, nil if
 // there is none.
-func (c *commandLine) inspectHost(path string, old *config.Config, std stdio) (h setup.Host, err error) {
-	h = setup.Host{Config: path, Force: c.Init.Force, Join: c.Init.Join, Flags: slices.Clone(c.settings), DNS: c.Init.DNS || servesDNS(path, old)}
+func (c *command) inspectHost(path string, old *config.Config, std stdio) (h setup.Host, err error) {
+	h = setup.Host{Config: path, Force: c.Force, Join: c.Join, Flags: slices.Clone(c.settings), DNS: c.DNS || servesDNS(path, old)}
 	if h.Address, err = c.ownAddress(h.Join, old, std); err != nil {
 		return h, err
 	}
 	if h.Parts, err = readParts(path); err != nil {
 		return h, err
 	}
-	if h.Service, err = c.Init.service(nil); err != nil {
+	if h.Service, err = c.service(nil); err != nil {
 		return h, err
 	}
 	inspectDNS(&h, old)
@@ -99,9 +99,9 @@ func running(ctx context.Context, path string) *config.Config {
 }
 
 // ownAddress returns the address by which this host reaches the cluster, or other networks.
-func (c *commandLine) ownAddress(join string, old *config.Config, std stdio) (netip.Addr, error) {
-	if c.Host.given {
-		text, _, _ := strings.Cut(c.Host.text, ",")
+func (c *command) ownAddress(join string, old *config.Config, std stdio) (netip.Addr, error) {
+	if host, given := c.setting("host"); given {
+		text, _, _ := strings.Cut(host, ",")
 		a, err := netip.ParseAddr(strings.TrimSpace(text))
 		if err != nil {
 			return a, fmt.Errorf("--host: expected an address, found %q", text)
@@ -111,7 +111,7 @@ func (c *commandLine) ownAddress(join string, old *config.Config, std stdio) (ne
 	if old != nil && len(old.Host.Addrs) > 0 {
 		return old.Host.Addrs[0], nil
 	}
-	if a := beside(c.Init.VIP, machine.OwnNetworks()); join == "" && a.IsValid() {
+	if a := beside(c.VIP, machine.OwnNetworks()); join == "" && a.IsValid() {
 		return a, nil
 	}
 	first, _, _ := strings.Cut(join, ",")

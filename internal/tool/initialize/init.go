@@ -1,9 +1,10 @@
-package main
+package initialize
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
@@ -17,8 +18,8 @@ import (
 	"murakumo/internal/tool/ownunit"
 )
 
-// initCommand are the flags of `murakumo init`. The flags of the daemon are settings for the file.
-type initCommand struct {
+// Flags are the flags of `murakumo init`. The flags of the daemon are settings for the file.
+type Flags struct {
 	Join        string     `placeholder:"HOSTS" help:"hosts of the cluster to join, which also name its voters; the key of the cluster is read from standard input, unless its file exists"`
 	Service     string     `placeholder:"NAME" help:"a service; with --vip, one host at a time is active for it. A host that is set up gets it in a new file"`
 	VIP         string     `name:"vip" placeholder:"ADDRESS/LENGTH" help:"the virtual IP that the active host holds, such as 10.0.0.100/24"`
@@ -40,16 +41,51 @@ type initCommand struct {
 }
 
 // Help is the rest of the help text.
-func (initCommand) Help() string {
+func (Flags) Help() string {
 	return "It finds out the address of this host and how it resolves names, creates the key of the cluster, writes " +
 		"/etc/murakumo.yml, starts the service and prints the command for the next host. The flags of the daemon, such as " +
 		"--host or --domain, become settings in that file. On a host that is set up, it adds the service and the voters in new " +
 		"files in /etc/murakumo.d, and changes no other file. Then it reloads the daemon, or prints the command if that needs a restart."
 }
 
-// init configures this host, starts the daemon, and prints the status and the command for the next host.
-func (c *commandLine) init(ctx context.Context, std stdio) error {
-	path, _ := c.options()
+// Options are what init needs besides its own flags.
+type Options struct {
+	// Path is the configuration file to write.
+	Path string
+	// Settings are the flags of the daemon.
+	Settings []config.Flag
+	In       io.Reader
+	Out, Err io.Writer
+}
+
+// Run configures this host, starts the daemon, and prints the status and the command for the next host.
+func Run(ctx context.Context, flags Flags, o Options) error {
+	c := command{Flags: flags, settings: o.Settings}
+	return c.init(ctx, o.Path, stdio{o.In, o.Out, o.Err})
+}
+
+// command is the command line of init.
+type command struct {
+	Flags
+	settings []config.Flag
+}
+
+// setting returns the value of a flag of the daemon.
+func (c *command) setting(key string) (text string, given bool) {
+	i := slices.IndexFunc(c.settings, func(f config.Flag) bool { return f.Key == key })
+	if i < 0 {
+		return "", false
+	}
+	return c.settings[i].Text, true
+}
+
+type stdio struct {
+	in       io.Reader
+	out, err io.Writer
+}
+
+// init sets up a new host, unless the flags or the files call for another way.
+func (c *command) init(ctx context.Context, path string, std stdio) error {
 	if err := c.checkInit(ctx, path); err != nil {
 		return err
 	}
@@ -58,10 +94,10 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}
-	if c.Init.From != "" {
+	if c.From != "" {
 		return c.initFrom(ctx, path, std)
 	}
-	if _, err := os.Stat(path); err == nil && !c.Init.Force {
+	if _, err := os.Stat(path); err == nil && !c.Force {
 		return c.initAgain(ctx, path, std)
 	}
 	old := running(ctx, path)
@@ -85,7 +121,7 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if source == keyExists {
 		unasked = contact.AuthKeys
 	}
-	own, err := c.databaseKey(&h, func() keySurvey { return surveyKey(ctx, *contact, c.Init.Join, h.Service.Name) }, std, unasked...)
+	own, err := c.databaseKey(&h, func() keySurvey { return surveyKey(ctx, *contact, c.Join, h.Service.Name) }, std, unasked...)
 	if err != nil {
 		return err
 	}
@@ -94,7 +130,7 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Init.checkWatchdog(cfg); err != nil {
+	if err := c.checkWatchdog(cfg); err != nil {
 		return err
 	}
 	if err := own.verify(cfg); err != nil {
@@ -140,38 +176,39 @@ func (c *commandLine) init(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(std.out, nextSteps{progress: p, plan: plan, service: h.Service, joined: c.Init.Join != "", keyFile: key.Path}.text())
+	fmt.Fprint(std.out, nextSteps{progress: p, plan: plan, service: h.Service, joined: c.Join != "", keyFile: key.Path}.text())
 	return nil
 }
 
 // checkInit returns an error if init cannot run with these flags, or must not run on this host.
-func (c *commandLine) checkInit(ctx context.Context, path string) error {
-	if c.Init.From != "" && (c.Init.Service != "" || len(c.Alias.texts) > 0) {
+func (c *command) checkInit(ctx context.Context, path string) error {
+	_, hasAlias := c.setting("alias")
+	if c.From != "" && (c.Service != "" || hasAlias) {
 		return errors.New("--service and --alias have no meaning with --from: the services are those of the file, and further ones can have files in " + config.Folder(path))
 	}
-	if c.Init.From == "" && c.Init.Peers != "" {
+	if c.From == "" && c.Peers != "" {
 		return errors.New("--peers belongs to --from: other hosts join with --join")
 	}
-	kind, _ := c.Init.database()
-	if c.Init.Service == "" && (c.Init.VIP != "" || c.Init.Check != "" || c.Init.Follow != "" || c.Init.Unit != nil || kind != "") {
+	kind, _ := c.database()
+	if c.Service == "" && (c.VIP != "" || c.Check != "" || c.Follow != "" || c.Unit != nil || kind != "") {
 		return errors.New("--service is missing: the service needs a name")
 	}
-	if c.Init.Cloud != "" && c.Init.VIP == "" {
+	if c.Cloud != "" && c.VIP == "" {
 		return errors.New("--vip is missing: --cloud needs the address that the cloud moves")
 	}
-	if c.Init.DatabaseKey && kind == "" {
+	if c.DatabaseKey && kind == "" {
 		return errors.New("--database-key belongs to a database: add --postgres, --mysql, --redis or --program")
 	}
-	if kind != "" && c.Init.Check != "" {
+	if kind != "" && c.Check != "" {
 		return fmt.Errorf("--check has no meaning with --%s: Murakumo looks at the server by itself", kind)
 	}
-	if c.Init.Follow != "" && c.Init.Check != "" {
+	if c.Follow != "" && c.Check != "" {
 		return errors.New("--check has no meaning with --follow, because only the primary can have the service: remove it, or join the checks by `and`")
 	}
-	if c.Init.Follow != "" && kind != "" {
+	if c.Follow != "" && kind != "" {
 		return fmt.Errorf("--follow and --%s would let two tools choose the primary: use --follow while the other tool runs", kind)
 	}
-	if err := c.Init.checkUnitFlags(ctx); err != nil {
+	if err := c.checkUnitFlags(ctx); err != nil {
 		return err
 	}
 	for _, f := range c.settings {
@@ -185,17 +222,17 @@ func (c *commandLine) checkInit(ctx context.Context, path string) error {
 	if path == config.DefaultPath && os.Geteuid() != 0 {
 		return errors.New("init has to run as root")
 	}
-	if _, err := os.Stat(path); err == nil && !c.Init.Force {
+	if _, err := os.Stat(path); err == nil && !c.Force {
 		if path == config.DefaultPath && ownunit.HasSystemd() && !ownunit.Exists(ctx) {
 			return fmt.Errorf("%s exists, but no service uses it, perhaps because an earlier init was interrupted: run the same command with --force", path)
 		}
-		if c.Init.DNS && c.Init.Service+c.Init.Voters+c.Init.Join == "" {
+		if c.DNS && c.Service+c.Voters+c.Join == "" {
 			return fmt.Errorf("%s exists, and init changes no port in it: %s", path, howToServeDNS(path))
 		}
-		if c.Site.given && c.Init.Service+c.Init.Voters+c.Init.Join == "" {
-			return fmt.Errorf("%s exists, and init changes no key in it: write site: %s there, and run systemctl restart murakumo", path, c.Site.text)
+		if site, given := c.setting("site"); given && c.Service+c.Voters+c.Join == "" {
+			return fmt.Errorf("%s exists, and init changes no key in it: write site: %s there, and run systemctl restart murakumo", path, site)
 		}
-		if c.Init.From != "" || c.Init.Service+c.Init.Voters+c.Init.Join == "" {
+		if c.From != "" || c.Service+c.Voters+c.Join == "" {
 			return fmt.Errorf("%s exists: change it and run systemctl reload murakumo, or replace it with --force. To add a service, use --service", path)
 		}
 	}
