@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 
 	"murakumo/internal/config"
 	"murakumo/internal/node/daemon"
+	"murakumo/internal/node/lifecycle"
 )
 
 // controlDaemon runs the command of -d, or of `daemon` in the file, and returns the exit
@@ -29,7 +29,7 @@ func controlDaemon(ctx context.Context, c *commandLine, std stdio) (done bool, s
 		return false, 0, nil
 	}
 	control := daemon.Control{PIDFile: daemon.PIDFileIn(located.WorkingDir), Out: std.out}
-	timeout := stopTimeout(located.HookTimeout)
+	timeout := lifecycle.StopTimeout(located.HookTimeout)
 	if located.Daemon == "stop" || located.Daemon == "restart" {
 		if pid, ok, _ := daemon.Find(control.PIDFile); ok && daemon.IsService(pid, "murakumo") {
 			return true, 1, fmt.Errorf("systemd runs this daemon and would start it again: use systemctl %s murakumo", located.Daemon)
@@ -66,22 +66,4 @@ func daemonCommand(c *commandLine, std stdio) *exec.Cmd {
 		cmd.Err = fmt.Errorf("find the program itself: %w", err)
 	}
 	return cmd
-}
-
-// takePIDFile takes the pid file. A daemon in the background needs it, since it can only
-// be controlled through the file. In the foreground, the daemon also runs without.
-func takePIDFile(workingDir string, background bool, warn func(string, ...any)) (remove func(), err error) {
-	file, err := daemon.Take(daemon.PIDFileIn(workingDir))
-	if _, running := errors.AsType[*daemon.RunningError](err); err != nil && (running || background) {
-		return nil, err
-	}
-	if err != nil {
-		warn("no pid file: murakumo -d stop and -d status will not find this daemon", "error", err)
-		return func() {}, nil
-	}
-	return func() {
-		if err := file.Remove(); err != nil {
-			warn("could not remove the pid file", "error", err)
-		}
-	}, nil
 }

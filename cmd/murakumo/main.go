@@ -27,8 +27,11 @@ import (
 	"murakumo/internal/database/redis"
 	"murakumo/internal/database/worker"
 	"murakumo/internal/host/gate"
+	"murakumo/internal/host/reset"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
+	"murakumo/internal/node/duty"
+	"murakumo/internal/node/lifecycle"
 	"murakumo/internal/report/cli"
 	"murakumo/internal/tool/changeover"
 	"murakumo/internal/tool/dev"
@@ -45,14 +48,15 @@ const statusRemoved = 5
 // before murakumo init writes the file, and systemd does not repeat the start.
 const statusNotConfigured = 6
 
-var errNotConfigured = fmt.Errorf("%s does not exist yet: run murakumo init, or murakumo dev for a cluster to try", config.DefaultPath)
-
 // installName is the name of the original program's installer. It is a link to this
 // program.
 const installName = "murakumo-install-init-script"
 
 // installCommand is the subcommand that does the same.
 const installCommand = "install-init-script"
+
+// ownMachine is what the daemon resets if its watchdog fails to. The tests of this package, which run main, remove it.
+var ownMachine duty.Machine = reset.ThisMachine()
 
 // version is set by the linker, or by main.
 var version string
@@ -80,12 +84,12 @@ func main() {
 	}
 	std := stdio{os.Stdin, os.Stdout, os.Stderr}
 	if p, own := operator(std); cli.Claims(args, own) {
-		os.Exit(p.Run(untilStopped(), args))
+		os.Exit(p.Run(lifecycle.UntilStopped(), args))
 	}
 	// If the reader of our output ends, a node loses its log but keeps running, and `init | head` still starts the service. Do not use
 	// signal.Ignore: hooks would inherit that.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	os.Exit(run(untilStopped(), args, std))
+	os.Exit(run(lifecycle.UntilStopped(), args, std))
 }
 
 // run returns the exit status: 0 for success, 1 for a failure, 2 for a usage error, and
@@ -161,16 +165,17 @@ func startOrControl(ctx context.Context, c *commandLine, std stdio) (status int,
 	}
 	if parts, _ := config.Parts(config.DefaultPath); len(c.args)+len(parts) == 0 {
 		if _, err := os.Stat(config.DefaultPath); errors.Is(err, fs.ErrNotExist) {
-			return 1, errNotConfigured
+			return 1, lifecycle.ErrNotConfigured
 		}
 	}
-	err = runDaemon(ctx, c, parent, std)
+	path, opts := c.options()
+	err = lifecycle.Run(ctx, lifecycle.Options{Path: path, Load: opts, Parent: parent, Stderr: std.err, Machine: ownMachine, Version: version})
 	if errors.Is(err, node.ErrRemoved) {
 		status = statusRemoved
 	}
 	if err != nil && parent == nil {
 		systemd := &daemon.Systemd{Log: slog.New(slog.DiscardHandler)}
-		if errors.Is(err, errNotConfigured) {
+		if errors.Is(err, lifecycle.ErrNotConfigured) {
 			// The service has to be ready once, otherwise systemd reports a failure after each boot.
 			systemd.Ready(err.Error())
 			return statusNotConfigured, err

@@ -1,9 +1,12 @@
-package main
+// Package lifecycle runs a node as the daemon of this process. It loads the configuration, takes
+// the pid file, notifies systemd, and turns signals into reloads, restarts and the stop.
+package lifecycle
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -17,7 +20,6 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/host/reset"
 	"murakumo/internal/lib/handover"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
@@ -25,12 +27,26 @@ import (
 	"murakumo/internal/node/logging"
 )
 
-// ownMachine is what the daemon resets if its watchdog fails to. The tests of this package, which run main, remove it.
-var ownMachine duty.Machine = reset.ThisMachine()
+// ErrNotConfigured is the error of a daemon that has neither a file nor flags.
+var ErrNotConfigured = fmt.Errorf("%s does not exist yet: run murakumo init, or murakumo dev for a cluster to try", config.DefaultPath)
 
-// runDaemon runs one node until ctx ends. parent is the start command that waits for it,
-// nil in the foreground. SIGHUP reopens the log and reloads the file, with the same flags.
-func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std stdio) error {
+// Options are what a daemon runs with.
+type Options struct {
+	// Path is the configuration file, and Load has the flags that override it.
+	Path string
+	Load config.Options
+	// Parent is the start command that waits for the daemon; nil in the foreground.
+	Parent *daemon.Parent
+	// Stderr gets the log, unless the configuration names a file.
+	Stderr io.Writer
+	// Machine is what the daemon resets if its watchdog fails to.
+	Machine duty.Machine
+	Version string
+}
+
+// Run runs one node until ctx ends. SIGHUP reopens the log and reloads the file, with the same flags.
+func Run(ctx context.Context, o Options) error {
+	parent := o.Parent
 	// A SIGHUP during the start, perhaps during a long init-script, waits until the node
 	// runs. Never stop catching it: by default, it would end the process during shutdown.
 	hangup := make(chan os.Signal, 1)
@@ -41,7 +57,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 	}
 	previous := node.Receive(stored)
 	restoreGC := relaxGC()
-	path, opts := c.options()
+	path, opts := o.Path, o.Load
 	opts.RunInit, opts.Daemon, opts.Context, opts.Background = true, true, ctx, parent != nil
 	load := func() (*config.Config, error) { return config.Load(path, opts) }
 	opts.Starting = true
@@ -50,7 +66,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 	if cfg == nil {
 		onlyFlags := opts.Optional && len(opts.Flags) > 0
 		if _, err := os.Stat(path); path == config.DefaultPath && !onlyFlags && errors.Is(err, fs.ErrNotExist) {
-			return errNotConfigured
+			return ErrNotConfigured
 		}
 		return refused
 	}
@@ -60,7 +76,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 			return err
 		}
 	}
-	output, err := logging.Open(cfg.Log, std.err)
+	output, err := logging.Open(cfg.Log, o.Stderr)
 	if err != nil && parent != nil {
 		return err // nobody reads the standard error of a daemon in the background
 	}
@@ -78,7 +94,7 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 	}
 	defer removePID()
 	var s service
-	n, err := node.New(cfg, node.Env{Log: log, Reload: s.reloadOnce, Output: output, Previous: previous, Machine: ownMachine}, version)
+	n, err := node.New(cfg, node.Env{Log: log, Reload: s.reloadOnce, Output: output, Previous: previous, Machine: o.Machine}, o.Version)
 	if err != nil {
 		return err
 	}
@@ -111,8 +127,8 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 		_, err := config.Load(path, quick)
 		return err
 	}
-	s.stopTimeout.Store(int64(stopTimeout(cfg.LongestHook())))
-	log.Info("murakumo starts", "version", version, "config", path, "host", cfg.Host.Name, "address", cfg.Host.Addrs[0])
+	s.stopTimeout.Store(int64(StopTimeout(cfg.LongestHook())))
+	log.Info("murakumo starts", "version", o.Version, "config", path, "host", cfg.Host.Name, "address", cfg.Host.Addrs[0])
 	if refused != nil {
 		n.Refuse(refused, "this daemon runs with the configuration of the previous one: correct the file, then reload it")
 	}
@@ -124,6 +140,24 @@ func runDaemon(ctx context.Context, c *commandLine, parent *daemon.Parent, std s
 	return err
 }
 
+// takePIDFile takes the pid file. A daemon in the background needs it, since it can only
+// be controlled through the file. In the foreground, the daemon also runs without.
+func takePIDFile(workingDir string, background bool, warn func(string, ...any)) (remove func(), err error) {
+	file, err := daemon.Take(daemon.PIDFileIn(workingDir))
+	if _, running := errors.AsType[*daemon.RunningError](err); err != nil && (running || background) {
+		return nil, err
+	}
+	if err != nil {
+		warn("no pid file: murakumo -d stop and -d status will not find this daemon", "error", err)
+		return func() {}, nil
+	}
+	return func() {
+		if err := file.Remove(); err != nil {
+			warn("could not remove the pid file", "error", err)
+		}
+	}, nil
+}
+
 // detach makes the daemon independent of the folder where it was started.
 func detach(log string) error {
 	if err := os.MkdirAll(filepath.Dir(log), 0o755); err != nil {
@@ -132,9 +166,9 @@ func detach(log string) error {
 	return os.Chdir("/")
 }
 
-// stopTimeout is how long a daemon may take to stop: the running hook, the next one in the
+// StopTimeout is how long a daemon may take to stop: the running hook, the next one in the
 // queue, and 30 seconds for everything else.
-func stopTimeout(hook time.Duration) time.Duration { return 2*hook + 30*time.Second }
+func StopTimeout(hook time.Duration) time.Duration { return 2*hook + 30*time.Second }
 
 // readyTimeout is how long a new node may take to answer its own queries. After that it
 // counts as ready anyway: something like a firewall may block them, but the node can still
@@ -275,7 +309,7 @@ func (s *service) reloadOnce(ctx context.Context) error {
 		return next, err
 	})
 	if err == nil {
-		s.stopTimeout.Store(int64(stopTimeout(next.LongestHook())))
+		s.stopTimeout.Store(int64(StopTimeout(next.LongestHook())))
 	}
 	s.systemd.Ready(s.node.Refused())
 	return err

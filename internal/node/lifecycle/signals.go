@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"context"
@@ -16,10 +16,10 @@ import (
 // no duties, because a new one starts at once.
 var errRestart = errors.New("a new daemon takes over")
 
-// untilStopped returns a context that ends with the first signal to stop: SIGTERM, SIGINT
+// UntilStopped returns a context that ends with the first signal to stop: SIGTERM, SIGINT
 // or daemon.SignalRestart, whose cause is errRestart. A second SIGTERM or SIGINT ends the
 // process immediately, for operators who do not want to wait for a hook.
-func untilStopped() context.Context {
+func UntilStopped() context.Context {
 	ctx, stop := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, os.Interrupt, daemon.SignalRestart)
@@ -40,7 +40,7 @@ func untilStopped() context.Context {
 // signalsArrive is how long a signal that was sent may need to end a context.
 const signalsArrive = time.Second
 
-// hasMissedRestart reports whether systemd has sent daemon.SignalRestart before untilStopped ran. Go drops that signal
+// hasMissedRestart reports whether systemd has sent daemon.SignalRestart before UntilStopped ran. Go drops that signal
 // until then, and systemd would wait for minutes. A stop cannot be missed: SIGTERM ends a process that does not catch it yet.
 func hasMissedRestart(ctx context.Context) bool {
 	unit := systemd.OwnUnit()
