@@ -155,3 +155,20 @@ func TestLingeringRemedy(t *testing.T) {
 		t.Errorf("got %q: %q", p.Title, p.Remedy)
 	}
 }
+
+// A row has NamesUnitLog if its remedy leads to the log of its unit, and only then.
+func TestNamesUnitLog(t *testing.T) {
+	var rows []Row
+	for _, row := range Table() {
+		rows = append(rows, row)
+		for _, v := range row.Variants() {
+			rows = append(rows, v.Row)
+		}
+	}
+	for _, row := range rows {
+		want := ArgumentType(row.Code, "unit") != nil && strings.Contains(row.Remedy, "journalctl")
+		if row.NamesUnitLog != want {
+			t.Errorf("%s needs NamesUnitLog: %t for the remedy %q", row.Code, want, row.Remedy)
+		}
+	}
+}

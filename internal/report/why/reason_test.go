@@ -96,6 +96,8 @@ func reasonCases() []reasonCase {
 	return []reasonCase{
 		{entries{fails, onWeb(105, journal.StillUnhealthy, e{Error: "status 503"})}, nil,
 			"the health check on ant failed: at first: refused; later: status 503"},
+		{entries{fails, onWeb(104, journal.StillUnhealthy, e{Error: "timed out"}), onWeb(105, journal.StillUnhealthy, e{Error: "status 503"})}, nil,
+			"the health check on ant failed: at first: refused; later: status 503"},
 		{entries{ofHost(99, journal.Reloaded, e{Keys: []string{"alias.web.check.tcp", "alias.web.priority"}}), fails}, nil,
 			"alias.web.check.tcp was changed on ant, and then the health check there failed: refused"},
 		{append(entries{ofHost(99, journal.Reloaded, e{Keys: []string{"alias.web.vip", "alias.mail.vip"}})}, harm("down", false)...), nil,

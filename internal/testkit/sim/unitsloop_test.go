@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -345,6 +346,11 @@ func TestUnitSaysWhyItFails(t *testing.T) {
 		crashLoop(t, h, 300*time.Millisecond, 10)
 		const line = "last line of a failed start: Address already in use"
 		wantInWhy(t, c.Hosts[2], line, "journalctl -e -u server")
+		for host, want := range map[*sim.Host][]string{h: {"server"}, c.Hosts[2]: nil} { // a host shows only its own log
+			if answer, err := host.Core().Why(t.Context(), sim.Service); err != nil || !slices.Equal(answer.FailedUnits, want) {
+				t.Errorf("the failed units: got %q, %v, want %q", answer.FailedUnits, err, want)
+			}
+		}
 		wantWords(t, historySince(t, c.Hosts[2], began), line)
 		becomesUp(t, c, 10*time.Second)
 		time.Sleep(time.Minute)
