@@ -26,3 +26,11 @@ func Repeated(probe Probe) Probe {
 		return err
 	}
 }
+
+// UnverifiedText returns the error of a check that cannot verify a certificate, and "" for any other result.
+func UnverifiedText(err error) string {
+	if errors.Is(err, ErrUnverified) {
+		return err.Error()
+	}
+	return ""
+}

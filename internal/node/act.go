@@ -35,7 +35,7 @@ func (c *Core) act(t failover.Transition, why string, command config.Command) {
 			e.Error, event.Error = last.Error, last.Error
 			why = cmp.Or(why, notify.CheckFound(last.Error))
 			c.observer.NoteFailure()
-			if worked := c.duties.Worked(t.Name, c.health.Worked(t.Name)); !worked.IsZero() {
+			if worked := c.databases.Worked(t.Name, c.health.Worked(t.Name)); !worked.IsZero() {
 				e.Unnoticed = time.Since(worked).Seconds()
 			}
 		}

@@ -102,7 +102,7 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 	c.acceptReloads(false)
 	c.groups[looks].stop()
 	if keep {
-		c.duties.BeforeRestart()
+		c.restarts.Store(true)
 	}
 	if c.leases.Arbiter != nil {
 		c.leases.Arbiter.Resign()

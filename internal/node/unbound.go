@@ -27,7 +27,7 @@ func (c *Core) whyUnbound(d config.Duty) problem.Faults {
 		return nil
 	}
 	var server database.Status
-	if db := c.duties.Database(d.Name); db != nil {
+	if db := c.databases.Get(d.Name); db != nil {
 		server = db.Present().Server
 	}
 	return problem.FirstOf(databaseElsewhere(at, server), listensElsewhere(at, c.config(), ports.Addresses(at.Port())))

@@ -5,25 +5,14 @@ import (
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/definition"
+	"murakumo/internal/node/publish"
 )
 
 // This file lets a host go last whose file differs from that of the active host in a key that must be equal.
 
-// publishedDefinition returns what a host publishes of its file for an alias.
-func publishedDefinition(v *catalog.View, alias string, host catalog.Owner) definition.Definition {
-	return definition.Parse(briefOf(v, alias, host))
-}
-
-func briefOf(v *catalog.View, alias string, host catalog.Owner) string {
-	if entries := v.Name(alias).Of(host); len(entries) > 0 {
-		return entries[0].Candidate().Definition
-	}
-	return ""
-}
-
 // Differences returns the keys that must be equal for an alias, and in which two hosts differ.
 func Differences(v *catalog.View, alias string, one, other catalog.Owner) []definition.Name {
-	return publishedDefinition(v, alias, one).Differences(publishedDefinition(v, alias, other))
+	return publish.Definition(v, alias, one).Differences(publish.Definition(v, alias, other))
 }
 
 // differsFromActive reports whether this host differs from the active one. During a takeover, that is the last active one.
@@ -32,10 +21,10 @@ func (x *Duty) differsFromActive(v *catalog.View) bool {
 	if slices.ContainsFunc(v.Rivals(x.name).Of(x.Self), hasDuty) || x.cfg.Load().Follows {
 		x.activeDefinition.Store("")
 	} else if active, found := v.Rivals(x.name).ActiveNode(); found {
-		x.activeDefinition.Store(briefOf(v, x.name, active))
+		x.activeDefinition.Store(publish.DefinitionText(v, x.name, active))
 	}
 	theirs, _ := x.activeDefinition.Load().(string)
-	own := briefOf(v, x.name, x.Self)
+	own := publish.DefinitionText(v, x.name, x.Self)
 	return theirs != "" && theirs != own && len(definition.Parse(own).Differences(definition.Parse(theirs))) > 0
 }
 

@@ -56,7 +56,7 @@ func (f *fence) backUp(ctx context.Context) {
 		select {
 		case <-time.After(overdueEvery):
 		case <-ctx.Done():
-			if f.restarts.Load() || hasFailed || f.Machine.MayReset() != nil {
+			if f.IsRestarting() || hasFailed || f.Machine.MayReset() != nil {
 				return
 			}
 			time.Sleep(overdueEvery)

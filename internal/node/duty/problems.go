@@ -79,13 +79,11 @@ func (x *Duty) network() network {
 }
 
 func (x *Duty) problems() []problem.Problem {
-	if x.keyHolders() != nil { // it does not see the data hosts, so it would draw wrong conclusions
-		return x.keyProblems()
+	if hosts := x.KeyHolders(x.name); hosts != nil { // it does not see the data hosts, so it would draw wrong conclusions
+		return []problem.Problem{problem.KeyLacking.With(problem.KeyOf{Alias: x.name, Peers: hosts})}
 	}
 	all, cfg, view := x.raised.Problems(), x.cfg.Load(), x.Catalog.View()
 	all = append(all, x.resources.problems(x.name)...)
-	all = append(all, x.keyProblems()...)
-	all = append(all, x.sharingProblems()...)
 	all = append(all, x.choiceProblems()...)
 	all = append(all, x.rankProblems()...)
 	all = append(all, x.unreachedProblems()...)
@@ -128,7 +126,7 @@ func (x *Duty) problems() []problem.Problem {
 		all = append(all, problem.HeldBack.With(problem.OfAlias{Alias: x.name}))
 	}
 	if x.db != nil {
-		all = append(all, x.db.problems()...)
+		all = append(all, x.db.Problems()...)
 	}
 	if own := view.Name(x.name).Of(x.Self); len(own) > 0 {
 		switch c := own[0].Candidate(); {

@@ -82,7 +82,7 @@ func (x *Duty) rankDriver(i int, c config.RankCheck) *failover.HealthDriver {
 		Check: func(ctx context.Context) error {
 			err := probe(ctx)
 			if !errors.Is(ctx.Err(), context.Canceled) {
-				x.noteUnverified(i, unverifiedText(err))
+				x.noteUnverified(i, check.UnverifiedText(err))
 			}
 			if errors.Is(err, check.ErrUnknown) {
 				return failover.Unknown{Err: err, Unverified: errors.Is(err, check.ErrUnverified)}
@@ -102,14 +102,6 @@ func (x *Duty) rankDriver(i int, c config.RankCheck) *failover.HealthDriver {
 			})
 		},
 	})
-}
-
-// unverifiedText returns the error of a check that cannot verify a certificate, and "" for any other result.
-func unverifiedText(err error) string {
-	if errors.Is(err, check.ErrUnverified) {
-		return err.Error()
-	}
-	return ""
 }
 
 // noteUnverified sets that field of a result.

@@ -1,73 +1,19 @@
 package duty
 
-import (
-	"time"
+import "murakumo/internal/cluster/call"
 
-	"murakumo/internal/cluster/call"
-	"murakumo/internal/database"
-	"murakumo/internal/database/dbreport"
-	"murakumo/internal/report/doctor"
-	"murakumo/internal/report/why"
-)
-
-// This file declares the requests between hosts that are about duties and databases. Where the
-// arguments are a string, they are the alias.
+// This file declares the requests between hosts that are about duties.
 
 var (
-	// haltRequest makes a data host stop receiving, and report its position.
-	haltRequest = call.DeclareGuarded[haltArgs, haltReply]("halt", func(a haltArgs) string { return a.Alias })
-	// sourceRequest returns the server of a host, and nil if the host cannot describe it.
-	sourceRequest = call.DeclareGuarded[string, *database.Source]("source", call.Alias)
-	// logEndRequest returns how far the log of a primary goes, without asking its server. It returns
-	// nil if the host has no primary.
-	logEndRequest = call.DeclareGuarded[string, *database.LogEnd]("log-end", call.Alias)
-	// announceRequest tells a data host that the database has a new primary.
-	announceRequest = call.DeclareGuarded[string, call.Nothing]("summon", call.Alias)
-	// progressRequest tells the primary how far a replica is. It returns what the primary knows to
-	// be confirmed, and nil if the host lacks the database.
-	progressRequest = call.DeclareGuarded[progressArgs, *database.History]("tell", func(a progressArgs) string { return a.Alias })
-
-	// CheckpointRequest makes the primary write a checkpoint. It returns how long that took, 0
-	// if there was none, and a negative time if it has failed.
-	CheckpointRequest = call.DeclareGuarded[CheckpointArgs, time.Duration]("checkpoint", func(a CheckpointArgs) string { return a.Alias })
-	// RestartRequest returns what waits for a restart of a server, and nil if that is not known. It
-	// can also restart a replica.
-	RestartRequest = call.DeclareGuarded[RestartArgs, *dbreport.Member]("restart", func(a RestartArgs) string { return a.Alias })
-	// ExamineRequest makes a host examine its server now, and reports whether that has worked.
-	ExamineRequest = call.DeclareGuarded[string, bool]("examine", call.Alias)
-	// ExamineIfCalmRequest is ExamineRequest of a daemon, for which no operator waits. A server in trouble is left alone.
-	ExamineIfCalmRequest = call.DeclareGuarded[string, bool]("examine-if-calm", call.Alias)
-	// CompareRequest makes a replica compare its server with the others now. It returns nil if the
-	// host has no replica.
-	CompareRequest = call.DeclareGuarded[string, *Comparison]("compare", call.Alias)
-	// DatabasesRequest returns the databases of a host by alias.
-	DatabasesRequest = call.Declare[call.Nothing, map[string]*why.Database]("databases", call.Relayable)
-
 	// siteRequest returns what a host knows about promotions in other sites, and nil if it cannot tell.
 	siteRequest = call.Declare[call.Nothing, *siteReport]("site", call.Direct)
 
 	// cloudRequest returns what a host knows of the cloud of an alias, and nil if it has none there.
 	cloudRequest = call.Declare[CloudArgs, *CloudReport]("cloud", call.Relayable)
-
-	// FactsRequest returns all that a host knows of itself without measuring. Its handler is in
-	// package operate, which knows all parts of a node.
-	FactsRequest = call.Declare[call.Nothing, doctor.Facts]("facts", call.Relayable)
 )
 
 // HandleRequests sets the handlers of these requests.
 func (d *Duties) HandleRequests() {
-	d.Peers.SetKeys(d.keyrings)
-	haltRequest.Handle(d.Peers, d.handleHalt)
-	sourceRequest.Handle(d.Peers, d.handleSource)
-	logEndRequest.Handle(d.Peers, d.handleLogEnd)
-	announceRequest.Handle(d.Peers, d.handleAnnounce)
-	progressRequest.Handle(d.Peers, d.handleProgress)
-	CheckpointRequest.Handle(d.Peers, d.handleCheckpoint)
-	RestartRequest.Handle(d.Peers, d.handleRestart)
-	ExamineRequest.Handle(d.Peers, d.handleExamine)
-	ExamineIfCalmRequest.Handle(d.Peers, d.handleExamineIfCalm)
-	CompareRequest.Handle(d.Peers, d.handleCompare)
-	DatabasesRequest.Handle(d.Peers, d.handleDatabases)
 	siteRequest.Handle(d.Peers, d.handleSite)
 	cloudRequest.Handle(d.Peers, d.handleCloud)
 }

@@ -16,7 +16,6 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/disaster"
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/rules"
 	"murakumo/internal/lib/shell"
 )
 
@@ -233,7 +232,7 @@ func (d *Duties) handleSite(context.Context, netip.Addr, call.Nothing) *siteRepo
 	var serving []string
 	hasPrimary := false
 	for name, x := range d.single.List() {
-		if subject := x.siteSubject(); subject != disaster.OtherServices && x.db.runsPrimary() {
+		if subject := x.siteSubject(); subject != disaster.OtherServices && x.db.RunsPrimary() {
 			serving, hasPrimary = append(serving, name), true
 		} else if d.Leases.Token(name) != 0 && subject == disaster.OtherServices {
 			serving = append(serving, disaster.OtherServices)
@@ -250,16 +249,9 @@ func (d *Duties) handleSite(context.Context, netip.Addr, call.Nothing) *siteRepo
 	return &siteReport{Report: r, Seating: seating, Hosts: d.recoveryHosts(), Starts: !isComplete && !r.SawPrimary}
 }
 
-// runsPrimary reports whether the server is the primary. After a crash of the daemon, it is that without a lease for a moment.
-func (db *Database) runsPrimary() bool {
-	s := db.runner.State()
-	isLeftOver := s.Server.Writable && s.Data.Watermark.IsReference && s.Server.RunID != "" && s.Server.RunID == s.Data.Watermark.RunID
-	return s.Phase == rules.Primary || isLeftOver
-}
-
 // siteSubject returns what this duty is for a [disaster.Watch].
 func (x *Duty) siteSubject() string {
-	if x.db != nil && (x.db.cfg.Sites == catalog.DisasterRecovery || x.Recovers(x.name)) {
+	if x.db != nil && (x.cfg.Load().Database.Sites == catalog.DisasterRecovery || x.Recovers(x.name)) {
 		return x.name
 	}
 	return disaster.OtherServices

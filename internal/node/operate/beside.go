@@ -39,7 +39,7 @@ func (c *Commands) FollowChecks(ctx context.Context) error {
 			if d.Database == nil {
 				continue
 			}
-			db := c.Duties.Database(d.Name)
+			db := c.LocalDatabases.Get(d.Name)
 			if cfg.Beside(d.Name) == nil || db == nil {
 				continue
 			}

@@ -20,7 +20,7 @@ import (
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/database/rules"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/why"
 )
@@ -39,7 +39,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 	if err := c.refuseWithoutKey(alias); err != nil {
 		return nil, err
 	}
-	db := c.Duties.Database(alias)
+	db := c.LocalDatabases.Get(alias)
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "this host has no database %s", alias)
 	}
@@ -89,7 +89,7 @@ func (c *Commands) OrderDatabase(ctx context.Context, alias string, order contro
 }
 
 // checkAdopt returns a failed step for each thing that keeps the data of this host from being adopted.
-func (c *Commands) checkAdopt(ctx context.Context, alias string, db *duty.Database) (steps []control.Step) {
+func (c *Commands) checkAdopt(ctx context.Context, alias string, db *dbduty.Database) (steps []control.Step) {
 	obstacles := db.Orders().AdoptionObstacles(ctx)
 	if db.Orders().IsRestored() {
 		obstacles = append(obstacles, c.refuseRestored(ctx, alias))
@@ -104,7 +104,7 @@ func (c *Commands) checkAdopt(ctx context.Context, alias string, db *duty.Databa
 }
 
 // lowerPromise confirms the synchronous and strict of this host, which has to be the primary.
-func (c *Commands) lowerPromise(ctx context.Context, alias string, db *duty.Database) ([]control.Step, error) {
+func (c *Commands) lowerPromise(ctx context.Context, alias string, db *dbduty.Database) ([]control.Step, error) {
 	if db.Present().Phase != rules.Primary {
 		return nil, control.Errorf(control.Conflict, "the values of the primary count, so nothing was changed: run this on %s", c.primaryLabel(alias, "the next primary"))
 	}
@@ -141,7 +141,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 	if err := c.refuseWithoutKey(alias); err != nil {
 		return nil, err
 	}
-	db := c.Duties.Database(alias)
+	db := c.LocalDatabases.Get(alias)
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "this host has no database %s", alias)
 	}
@@ -195,7 +195,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 	c.Duties.RuleOutPromotion(alias)
 	step := c.awaitPrimary(ctx, alias)
 	var missing []netip.Addr
-	if now := c.Duties.Databases()[alias]; now != nil { // a reload may have removed it
+	if now := c.LocalDatabases.Describe()[alias]; now != nil { // a reload may have removed it
 		missing = now.Missing
 	}
 	switch {
@@ -390,7 +390,7 @@ func heldText(s *state.File, alias string) string {
 // Databases returns what all hosts have of databases, by host and alias. Only hosts with an exclusive alias can have one.
 func (c *Commands) Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database {
 	view := c.View()
-	all := map[netip.Addr]map[string]*why.Database{view.Self(): c.Duties.Databases()}
+	all := map[netip.Addr]map[string]*why.Database{view.Self(): c.LocalDatabases.Describe()}
 	var hosts []netip.Addr
 	for e := range view.Entries() {
 		m, _ := view.Member(e.Owner)
@@ -402,7 +402,7 @@ func (c *Commands) Databases(ctx context.Context) map[netip.Addr]map[string]*why
 	defer cancel()
 	var mu sync.Mutex // guards all
 	askInTurns(ctx, hosts, func(h netip.Addr) {
-		found, _, err := duty.DatabasesRequest.Reach(ctx, c.Peers, h, call.Nothing{})
+		found, _, err := dbduty.DatabasesRequest.Reach(ctx, c.Peers, h, call.Nothing{})
 		if err == nil {
 			mu.Lock()
 			defer mu.Unlock()

@@ -13,7 +13,7 @@ import (
 
 // refuseWithoutKey returns the error for a command about an alias whose key this host lacks, or nil.
 func (c *Commands) refuseWithoutKey(alias string) error {
-	hosts := c.Duties.KeyHolders(alias)
+	hosts := c.LocalDatabases.KeyHolders(alias)
 	if hosts == nil {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (c *Commands) refuseOrder(o control.Order) error {
 		return c.refuseWithoutKey(o.Alias)
 	}
 	for _, s := range roster.Services(c.View(), nil) {
-		if hosts := c.Duties.KeyHolders(s.Name); hosts != nil {
+		if hosts := c.LocalDatabases.KeyHolders(s.Name); hosts != nil {
 			return control.Errorf(control.Conflict, "this host lacks the key of %s, so nothing was changed. "+
 				"Name each service, or run this command on a host with the keys of all databases. That of %[1]s is on %s", s.Name, c.labels(hosts))
 		}
@@ -52,7 +52,7 @@ func (c *Commands) refuseRemoval(host netip.Addr) error {
 	}
 	for r := range m.Set.Records() {
 		if r.Claim().Required {
-			if hosts := c.Duties.KeyHolders(r.Name); slices.Contains(hosts, host) && slices.ContainsFunc(hosts, isAlive) {
+			if hosts := c.LocalDatabases.KeyHolders(r.Name); slices.Contains(hosts, host) && slices.ContainsFunc(hosts, isAlive) {
 				return c.refuseWithoutKey(r.Name)
 			}
 		}

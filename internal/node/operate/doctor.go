@@ -178,7 +178,7 @@ func (c *Commands) measure(ctx context.Context, since time.Time, further ...func
 			r.DiskError = err.Error()
 		}
 	})
-	measuring.Go(func() { examined = c.Duties.Examine(ctx) })
+	measuring.Go(func() { examined = c.LocalDatabases.Examine(ctx) })
 	measuring.Go(func() { c.TestDNS(ctx) })
 	for _, test := range further {
 		measuring.Go(func() { test(ctx) })

@@ -93,7 +93,7 @@ func (c *Commands) RunHook(ctx context.Context, name string) error {
 }
 
 // OwnDatabases returns what this host has of databases, by alias.
-func (c *Commands) OwnDatabases() map[string]*why.Database { return c.Duties.Databases() }
+func (c *Commands) OwnDatabases() map[string]*why.Database { return c.LocalDatabases.Describe() }
 
 // AddNodes is `mrkmctl add-node`.
 func (c *Commands) AddNodes(ctx context.Context, hosts []string) error {

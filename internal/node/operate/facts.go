@@ -41,7 +41,7 @@ func (c *Commands) ownProblems() []problem.Problem {
 	words := func(p problem.Problem) problem.Words {
 		return p.Words(c.label(cmp.Or(p.Host, c.View().Self())), c.labels(p.Peers))
 	}
-	c.recurrences.KeepRuns(c.Duties.ServerRuns())
+	c.recurrences.KeepRuns(c.LocalDatabases.ServerRuns())
 	return append(all, c.recurrences.Update(all, time.Now(), words)...)
 }
 
@@ -87,7 +87,7 @@ func (c *Commands) addFacts(r *doctor.Report) {
 	own := c.ownProblems()
 	r.Problems = told(own)
 	r.Version, r.Foreign, r.Shared = c.Version(), c.Gossip.Foreign(), c.Gossip.Shared()
-	c.Duties.Know(&r.Facts)
+	c.LocalDatabases.Know(&r.Facts)
 	statics := c.checkedStatics()
 	r.Resolver, r.Statics = c.servesDNS(), statics[:min(len(statics), maxHarms)]
 	r.ResolverOf, r.Addresses = c.dnsAliases(), c.interfaceAddresses()

@@ -9,7 +9,7 @@ import (
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 )
 
 // This file gets the facts of hosts that reply too late for somebody who looks at the cluster, as behind
@@ -86,7 +86,7 @@ func (c *Commands) askLate(ctx context.Context, hosts []catalog.Owner) {
 	defer cancel()
 	begin := time.Now()
 	askInTurns(ctx, hosts, func(host catalog.Owner) {
-		facts, err := duty.FactsRequest.AskOnce(ctx, c.Peers, host, call.Nothing{})
+		facts, err := dbduty.FactsRequest.AskOnce(ctx, c.Peers, host, call.Nothing{})
 		if took := time.Since(begin); err == nil {
 			reply := justReceived(facts)
 			reply.asked = begin

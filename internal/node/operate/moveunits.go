@@ -8,7 +8,7 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 )
@@ -116,6 +116,6 @@ func (c *Commands) factsNow(ctx context.Context, host catalog.Owner) (_ doctor.F
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	facts, _, err := duty.FactsRequest.Reach(ctx, c.Peers, host, call.Nothing{})
+	facts, _, err := dbduty.FactsRequest.Reach(ctx, c.Peers, host, call.Nothing{})
 	return facts, err == nil
 }

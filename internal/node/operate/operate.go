@@ -20,6 +20,7 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/wake"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/node/health"
 	"murakumo/internal/node/publish"
@@ -42,6 +43,8 @@ type Options struct {
 	Duties  *duty.Duties
 	Leases  *exclusive.Leases
 	VIPs    duty.VIPs
+	// LocalDatabases are the databases of this host.
+	LocalDatabases *dbduty.Databases
 	// Excluded is set when this node leaves the cluster or returns.
 	Excluded wake.Signal
 	// Changed is set when there is another configuration, or a measurement finds a broken hook.

@@ -42,7 +42,7 @@ type work struct {
 }
 
 func (c *Commands) handleWork(ctx context.Context, _ netip.Addr, alias string) *work {
-	db := c.Duties.Database(alias)
+	db := c.LocalDatabases.Get(alias)
 	if db == nil {
 		return c.workOnUnits(ctx, alias)
 	}

@@ -15,7 +15,7 @@ import (
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/runner"
 	"murakumo/internal/lib/shell"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
 )
 
@@ -47,12 +47,12 @@ func (c *Commands) handover(ctx context.Context, alias string, from, to netip.Ad
 			return hosts
 		},
 		QueryServer: func(ctx context.Context, host netip.Addr) (database.Source, error) {
-			return duty.Find(ctx, c.Peers, host, alias)
+			return dbduty.Find(ctx, c.Peers, host, alias)
 		},
 		Checkpoint: func(ctx context.Context) time.Duration {
 			end, _ := ctx.Deadline()
-			args := duty.CheckpointArgs{Alias: alias, Limit: time.Until(end)}
-			took, _ := duty.CheckpointRequest.Ask(ctx, c.Peers, from, args) // without a reply, it has made none
+			args := dbduty.CheckpointArgs{Alias: alias, Limit: time.Until(end)}
+			took, _ := dbduty.CheckpointRequest.Ask(ctx, c.Peers, from, args) // without a reply, it has made none
 			return took
 		},
 		OnWait: func(waits string) { control.Tell(ctx, control.Step{Alias: alias, Text: "waits for " + waits}) },
@@ -115,7 +115,7 @@ func (c *Commands) PrepareStop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, prepareStopTime)
 	defer cancel()
 	var preparing sync.WaitGroup
-	for alias, db := range c.Duties.Databases() {
+	for alias, db := range c.LocalDatabases.Describe() {
 		next, exists := c.service(alias).Standby()
 		if !exists || db.Role != dbreport.RolePrimary || db.Paused != "" {
 			continue

@@ -22,7 +22,7 @@ import (
 // PromoteWithout is like Promote, and also gives up all hosts of some sites.
 func (c *Commands) PromoteWithout(ctx context.Context, alias string, loss control.Loss) ([]control.Step, error) {
 	alias = c.bare(alias)
-	if c.Duties.Database(alias) != nil && !c.recoversFromDisaster(alias) {
+	if c.LocalDatabases.Get(alias) != nil && !c.recoversFromDisaster(alias) {
 		return nil, control.Errorf(control.Conflict, "%s lacks sites: disaster-recovery, so no site can be given up. mrkmctl promote %[1]s names the lost hosts", alias)
 	}
 	return c.promote(ctx, alias, loss)

@@ -28,7 +28,7 @@ func (c *Commands) refuseWithoutQuorum(ctx context.Context, s roster.Service, ac
 func (c *Commands) ownLoss(ctx context.Context, alias string) string {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if db := c.Duties.Database(alias); db != nil {
+	if db := c.LocalDatabases.Get(alias); db != nil {
 		if err := db.ExpectStart(ctx); err != nil {
 			return err.Error()
 		}
@@ -49,7 +49,7 @@ func (c *Commands) loss(ctx context.Context, s roster.Service, active catalog.Ow
 
 // refusal returns why no other host could follow the database of a host that becomes the primary; "": one could, or nobody knows.
 func (c *Commands) refusal(ctx context.Context, s roster.Service, target catalog.Owner) (reason string) {
-	if db := c.Duties.Database(s.Name); db != nil && target != c.View().Self() {
+	if db := c.LocalDatabases.Get(s.Name); db != nil && target != c.View().Self() {
 		err := db.CanFollow(ctx, target)
 		if err == nil {
 			return ""

@@ -12,7 +12,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/rules"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
 )
@@ -36,7 +36,7 @@ type yieldArgs struct {
 }
 
 func (c *Commands) replace(ctx context.Context, o control.Order, user string) ([]control.Step, error) {
-	db := c.Duties.Database(o.Alias)
+	db := c.LocalDatabases.Get(o.Alias)
 	if db == nil {
 		return nil, control.Errorf(control.NotFound, "this host has no database %s", o.Alias)
 	}
@@ -78,7 +78,7 @@ func (c *Commands) replace(ctx context.Context, o control.Order, user string) ([
 }
 
 // completeReplacement carries a confirmed plan out, and ends the pause.
-func (c *Commands) completeReplacement(ctx context.Context, o control.Order, plan replacementPlan, db *duty.Database, user string) ([]control.Step, error) {
+func (c *Commands) completeReplacement(ctx context.Context, o control.Order, plan replacementPlan, db *dbduty.Database, user string) ([]control.Step, error) {
 	if err := c.carryOutReplacement(ctx, plan, db, user); err != nil {
 		return nil, control.Errorf(control.Unavailable, "%w\nNo data were deleted, but %[2]s may have no primary until this command succeeds. Run it again: mrkmctl adopt %[2]s --replace", err, o.Alias)
 	}
@@ -92,7 +92,7 @@ func (c *Commands) completeReplacement(ctx context.Context, o control.Order, pla
 	return c.endReplacement(ctx, o, user, steps...), nil
 }
 
-func (c *Commands) carryOutReplacement(ctx context.Context, plan replacementPlan, db *duty.Database, user string) error {
+func (c *Commands) carryOutReplacement(ctx context.Context, plan replacementPlan, db *dbduty.Database, user string) error {
 	// Every view shows this reason, also after a fault has ended the order.
 	why := fmt.Sprintf("paused by %s to replace its data (if that has failed, resume gives it up; to complete it, run on %s again: mrkmctl adopt %s --replace)",
 		user, c.label(c.View().Self()), plan.alias)
@@ -154,7 +154,7 @@ func (c *Commands) makeYield(ctx context.Context, host netip.Addr, alias, user s
 
 // handleYield carries out a yieldRequest, and reports whether it obeys.
 func (c *Commands) handleYield(_ context.Context, from netip.Addr, r yieldArgs) bool {
-	db := c.Duties.Database(r.Alias)
+	db := c.LocalDatabases.Get(r.Alias)
 	if _, paused := c.State.Pause(r.Alias); db == nil || !paused || !c.nonces.use(r.Nonce) {
 		return false
 	}
@@ -167,7 +167,7 @@ func (c *Commands) handleYield(_ context.Context, from netip.Addr, r yieldArgs) 
 }
 
 // awaitReplacement returns nil when clients reach the new data on this host.
-func (c *Commands) awaitReplacement(ctx context.Context, alias string, db *duty.Database) error {
+func (c *Commands) awaitReplacement(ctx context.Context, alias string, db *dbduty.Database) error {
 	ctx, cancel := context.WithTimeout(ctx, replacePatience)
 	defer cancel()
 	for {

@@ -10,7 +10,7 @@ import (
 
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
 )
 
@@ -40,7 +40,7 @@ type hostData struct {
 }
 
 func (c *Commands) handleData(ctx context.Context, _ netip.Addr, r dataArgs) *hostData {
-	db := c.Duties.Database(r.Alias)
+	db := c.LocalDatabases.Get(r.Alias)
 	if db == nil {
 		return &hostData{Lacks: true}
 	}
@@ -105,7 +105,7 @@ func (p replacementPlan) responding(self netip.Addr) []roster.Host {
 }
 
 // planReplacement returns the plan, or all that is in its way.
-func (c *Commands) planReplacement(ctx context.Context, alias string, db *duty.Database) (replacementPlan, error) {
+func (c *Commands) planReplacement(ctx context.Context, alias string, db *dbduty.Database) (replacementPlan, error) {
 	plan := replacementPlan{alias: alias}
 	if text := heldText(c.State, alias); text != "" {
 		return plan, errors.New(text)
@@ -148,7 +148,7 @@ func (c *Commands) planReplacement(ctx context.Context, alias string, db *duty.D
 }
 
 // otherDataHosts returns the other data hosts, with those that only the arbiter knows.
-func (c *Commands) otherDataHosts(alias string, db *duty.Database) []netip.Addr {
+func (c *Commands) otherDataHosts(alias string, db *dbduty.Database) []netip.Addr {
 	hosts := db.DataHosts()
 	for _, n := range c.dataNodes(alias) {
 		hosts = append(hosts, n.Address)

@@ -7,7 +7,7 @@ import (
 
 	"murakumo/internal/cluster/arbiter"
 	"murakumo/internal/cluster/call"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
 )
@@ -93,7 +93,7 @@ func (c *Commands) HandleRequests() {
 		return *c.measure(ctx, justNow())
 	})
 	duplicateRequest.Handle(c.Peers, c.handleDuplicate)
-	duty.FactsRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) doctor.Facts {
+	dbduty.FactsRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) doctor.Facts {
 		return c.facts()
 	})
 

@@ -11,7 +11,7 @@ import (
 
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
 )
 
@@ -159,7 +159,7 @@ func (c *Commands) planRestart(ctx context.Context, alias string) (dbreport.Memb
 // members asks the living data hosts of an alias. It also returns why no server may stop now.
 func (c *Commands) members(ctx context.Context, alias string) (all dbreport.Members, unsettled string) {
 	for _, n := range c.service(alias).Select(roster.Candidate.IsAlive) {
-		m := c.askRestart(ctx, n.Address, duty.RestartArgs{Alias: alias})
+		m := c.askRestart(ctx, n.Address, dbduty.RestartArgs{Alias: alias})
 		if m == nil {
 			return all, n.Label() + " does not describe a database server: that one may be restarting, or the host does not respond, or has none"
 		}
@@ -169,10 +169,10 @@ func (c *Commands) members(ctx context.Context, alias string) (all dbreport.Memb
 	return all, all.Unsettled()
 }
 
-func (c *Commands) askRestart(ctx context.Context, host netip.Addr, args duty.RestartArgs) *dbreport.Member {
+func (c *Commands) askRestart(ctx context.Context, host netip.Addr, args dbduty.RestartArgs) *dbreport.Member {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	m, _ := duty.RestartRequest.Ask(ctx, c.Peers, host, args) // the caller asks again
+	m, _ := dbduty.RestartRequest.Ask(ctx, c.Peers, host, args) // the caller asks again
 	return m
 }
 
@@ -209,7 +209,7 @@ func (c *Commands) awaitRestart(ctx context.Context, alias string, m dbreport.Me
 			return all, nil
 		default:
 			if fault = all.Cost(all[i]); fault == "" {
-				c.askRestart(ctx, m.Host, duty.RestartArgs{Alias: alias, Run: m.Run, User: user})
+				c.askRestart(ctx, m.Host, dbduty.RestartArgs{Alias: alias, Run: m.Run, User: user})
 			}
 		}
 		if fault == "" {

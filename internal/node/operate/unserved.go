@@ -12,7 +12,7 @@ import (
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
 )
 
@@ -23,14 +23,14 @@ import (
 const recheckTimeout = 3 * time.Second
 
 // comparisons are what the replicas of a database have just found.
-type comparisons map[netip.Addr]duty.Comparison
+type comparisons map[netip.Addr]dbduty.Comparison
 
 // recheck makes the hosts of a database examine their servers and compare them, because an operator
 // may have edited a file a moment ago. It returns when the table shows the result.
 func (c *Commands) recheck(ctx context.Context, alias string) comparisons {
 	s := c.service(alias)
 	_, isHere := s.Candidate(c.View().Self())
-	if !s.IsExclusive() || isHere && c.Duties.Database(alias) == nil { // it has no database
+	if !s.IsExclusive() || isHere && c.LocalDatabases.Get(alias) == nil { // it has no database
 		return nil
 	}
 	var mu sync.Mutex // guards responding and found
@@ -39,14 +39,14 @@ func (c *Commands) recheck(ctx context.Context, alias string) comparisons {
 	// Nobody waits for a primary that does not work.
 	worthAsking := s.Select(func(n roster.Candidate) bool { return n.IsAlive() && (n.Healthy || !n.HasDuty()) })
 	askEach(ctx, worthAsking, func(ctx context.Context, n roster.Candidate) {
-		if _, err := duty.ExamineRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && !n.HasDuty() {
+		if _, err := dbduty.ExamineRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && !n.HasDuty() {
 			mu.Lock()
 			defer mu.Unlock()
 			responding = append(responding, n)
 		}
 	})
 	askEach(ctx, responding, func(ctx context.Context, n roster.Candidate) {
-		if reply, err := duty.CompareRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && reply != nil {
+		if reply, err := dbduty.CompareRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && reply != nil {
 			mu.Lock()
 			defer mu.Unlock()
 			found[n.Address] = *reply
@@ -74,7 +74,7 @@ func (c *Commands) awaitTable(ctx context.Context, alias string, found compariso
 	defer cancel()
 	isOutdated := func(n roster.Candidate) bool {
 		f, isKnown := found[n.Address]
-		return f.Fails != "" && n.Readiness == roster.Ready || isKnown && f == duty.Comparison{} && n.Unready
+		return f.Fails != "" && n.Readiness == roster.Ready || isKnown && f == dbduty.Comparison{} && n.Unready
 	}
 	for ctx.Err() == nil {
 		view := c.View()
@@ -143,7 +143,7 @@ type waiveArgs struct {
 
 func (c *Commands) handleWaive(_ context.Context, from netip.Addr, args waiveArgs) call.Nothing {
 	lasts := time.Duration(args.Seconds * float64(time.Second))
-	switch db := c.Duties.Database(args.Alias); {
+	switch db := c.LocalDatabases.Get(args.Alias); {
 	case !c.nonces.use(args.Nonce):
 	case args.Demoted != 0:
 		c.Duties.WaiveDemotion(args.Alias, args.Demoted, lasts)

@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/database/hba"
 	"murakumo/internal/database/modelserver"
 	"murakumo/internal/database/product"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 )
 
 // callTakes is the least time of a call that changes a server.
@@ -28,7 +28,7 @@ type driver struct {
 }
 
 // serverFactory returns what makes the driver of a daemon, nil if the cluster has no fake servers.
-func (h *Host) serverFactory(p *process) duty.ServerFactory {
+func (h *Host) serverFactory(p *process) dbduty.ServerFactory {
 	db := h.c.Database
 	if db == nil {
 		return nil

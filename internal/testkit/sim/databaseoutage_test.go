@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/cause"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/journal"
 	"murakumo/internal/testkit/sim"
 )
@@ -99,10 +99,10 @@ func TestExamineIfCalm(t *testing.T) {
 			t.Helper()
 			peers := s.Hosts[2].Core().Peers
 			for _, h := range s.Hosts[:2] {
-				if got, err := duty.ExamineIfCalmRequest.Ask(t.Context(), peers, h.Addr, sim.Service); err != nil || got != isCalm {
+				if got, err := dbduty.ExamineIfCalmRequest.Ask(t.Context(), peers, h.Addr, sim.Service); err != nil || got != isCalm {
 					t.Errorf("%v is examined for a daemon: %v, %v; want %v", h.Addr, got, err, isCalm)
 				}
-				if got, err := duty.ExamineRequest.Ask(t.Context(), peers, h.Addr, sim.Service); err != nil || !got {
+				if got, err := dbduty.ExamineRequest.Ask(t.Context(), peers, h.Addr, sim.Service); err != nil || !got {
 					t.Errorf("%v is not examined for an operator: %v", h.Addr, err)
 				}
 			}
