@@ -30,8 +30,8 @@ import (
 	"murakumo/internal/host/reset"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
-	"murakumo/internal/node/duty"
 	"murakumo/internal/node/lifecycle"
+	"murakumo/internal/node/unitduty"
 	"murakumo/internal/report/cli"
 	"murakumo/internal/tool/changeover"
 	"murakumo/internal/tool/dev"
@@ -56,7 +56,7 @@ const installName = "murakumo-install-init-script"
 const installCommand = "install-init-script"
 
 // ownMachine is what the daemon resets if its watchdog fails to. The tests of this package, which run main, remove it.
-var ownMachine duty.Machine = reset.ThisMachine()
+var ownMachine unitduty.Machine = reset.ThisMachine()
 
 // version is set by the linker, or by main.
 var version string

@@ -20,12 +20,12 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe, insp
 	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.View, c.isSilentActive, c.state, c.journal, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
-		Hears: c.mayHearUs, IsDelivered: c.duties.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
+		Hears: c.mayHearUs, IsDelivered: c.clouds.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached,
 		ListenerDown: func(name string) (time.Time, bool) { return c.ListenerDown(name) },
-		HasDyingUnit: c.duties.HasDyingUnit, WhyUnbound: c.whyUnbound, FoundElsewhere: c.tester.Found,
+		HasDyingUnit: c.units.HasDyingUnit, WhyUnbound: c.whyUnbound, FoundElsewhere: c.tester.Found,
 		Inspector: inspector, Move: c.Commands.MoveUnreached,
-		StartsUnits: c.duties.StartsUnits, NoteReached: c.duties.NoteReached, NoteRoundOver: c.duties.NoteRoundOver,
+		StartsUnits: c.units.StartsUnits, NoteReached: c.duties.NoteReached, NoteRoundOver: c.duties.NoteRoundOver,
 		PassedElsewhere: c.tester.Passed, NoteSharedFault: c.duties.NoteSharedFault,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
@@ -37,7 +37,7 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe, insp
 
 // dutyProblems returns those of the duties, in the light of their client checks.
 func (c *Core) dutyProblems() []problem.Problem {
-	return availability.Weigh(c.duties.Problems(), c.observer.Reach)
+	return availability.Weigh(append(c.duties.Problems(), c.units.Problems()...), c.observer.Reach)
 }
 
 // strayHeartbeats is how long heartbeats can come through a link that flaps, without a poll among them.

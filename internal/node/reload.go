@@ -205,7 +205,11 @@ func (c *Core) reloadGossip(_, next *config.Config) (commit, undo func(), err er
 }
 
 func (c *Core) reloadDuties(_, next *config.Config) (commit, undo func(), err error) {
-	return func() { c.duties.Apply(next) }, nil, c.vips.CheckChange(next.Duties)
+	commit = func() {
+		c.units.Apply(next)
+		c.duties.Apply(next)
+	}
+	return commit, nil, c.vips.CheckChange(next.Duties)
 }
 
 // acceptReloads lets Reload work from now on, or no longer.

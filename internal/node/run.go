@@ -122,7 +122,7 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 		}
 		c.duties.ReleaseAll(c.groups[acts].ctx, failover.ReasonShutdown)
 		c.waitForHooks()
-		if c.duties.AwaitStops() {
+		if c.units.AwaitStops() {
 			c.waitForHooks() // that follow a later attempt
 		}
 	}
@@ -158,14 +158,14 @@ func (c *Core) keep() {
 	c.waitForHooks() // of what they decided last
 	k := c.records.Resumable()
 	exclusive := c.leases.Names()
-	c.duties.LeaveFence()
+	c.units.LeaveFence()
 	k.AddLeases(exclusive, c.leases.End())
 	c.state.Keep(k)
 	c.gossip.SkipGoodbye()
 }
 
 // UnitsStopLimit returns how much longer a stop may take because of units.
-func (c *Core) UnitsStopLimit() time.Duration { return c.duties.UnitsStopLimit() }
+func (c *Core) UnitsStopLimit() time.Duration { return c.units.UnitsStopLimit() }
 
 // waitForHooks waits until no hook runs any more, as long as they may take.
 func (c *Core) waitForHooks() {

@@ -175,8 +175,13 @@ func (db *Database) carryOut(effect rules.Effect) {
 // Present returns the state of the database on this host.
 func (db *Database) Present() rules.State { return db.runner.State() }
 
-// RunsPrimary reports whether the server is the primary. After a crash of the daemon, it is that without a lease for a moment.
-func (db *Database) RunsPrimary() bool {
+// RunsPrimary reports whether the server of an alias is the primary. After a crash of the daemon, it
+// is that without a lease for a moment.
+func (d *Databases) RunsPrimary(alias string) bool {
+	db := d.Get(alias)
+	if db == nil {
+		return false
+	}
 	s := db.runner.State()
 	isLeftOver := s.Server.Writable && s.Data.Watermark.IsReference && s.Server.RunID != "" && s.Server.RunID == s.Data.Watermark.RunID
 	return s.Phase == rules.Primary || isLeftOver

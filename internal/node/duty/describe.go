@@ -7,7 +7,6 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/lease"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/report/why"
 )
 
@@ -22,16 +21,12 @@ func (d *Duties) Report(alias string, r *why.Report) {
 	if x == nil {
 		return
 	}
-	if work := x.units.activity(); work != nil {
-		r.Hook = ""
-		r.Unit, r.UnitSince = work.Arguments["unit"], work.Since
-		r.UnitStops = work.Code == problem.UnitStopping.Code
-	}
+	x.units.Report(r)
 	var at failover.Situation
 	r.Hold = x.describe(&at)
 	cfg := x.cfg.Load()
 	r.Works, r.Unreachable, r.TakeoverAfter, r.Preempt = at.Healthy, at.Unreachable, cfg.TakeoverAfter.Seconds(), cfg.Preempt.Seconds()
-	if fence := x.ownFence(); fence > 0 {
+	if fence := x.units.Fence(); fence > 0 {
 		r.LeaseWait = lease.FencedWait(d.Leases.Length, fence).Seconds()
 	} else if cfg.Exclusive {
 		r.LeaseWait = d.Leases.Length.Seconds()

@@ -23,7 +23,7 @@ import (
 
 // Problems returns those of all duties, and of their virtual IPs.
 func (d *Duties) Problems() (all []problem.Problem) {
-	all = slices.Concat(d.VIPs.Problems(), d.Routes.Problems(), d.trialProblems())
+	all = slices.Concat(d.VIPs.Problems(), d.Routes.Problems())
 	if d.foreign.Load() != nil {
 		all = append(all, problem.AddressMissing.With(problem.Address{Address: d.Self}))
 	}
@@ -34,9 +34,6 @@ func (d *Duties) Problems() (all []problem.Problem) {
 		} else {
 			all = append(all, problem.VIPConflict.With(conflict))
 		}
-	}
-	for _, o := range d.orphans.List() {
-		all = append(all, o.problems()...)
 	}
 	duties, unreachable := d.single.List(), map[string][]string{} // aliases by the link that they lack
 	for name, x := range duties {
@@ -83,12 +80,11 @@ func (x *Duty) problems() []problem.Problem {
 		return []problem.Problem{problem.KeyLacking.With(problem.KeyOf{Alias: x.name, Peers: hosts})}
 	}
 	all, cfg, view := x.raised.Problems(), x.cfg.Load(), x.Catalog.View()
-	all = append(all, x.resources.problems(x.name)...)
+	all = append(all, x.resources.Problems()...)
 	all = append(all, x.choiceProblems()...)
 	all = append(all, x.rankProblems()...)
 	all = append(all, x.unreachedProblems()...)
-	all = append(all, x.units.problems()...)
-	all = append(all, x.diskProblems()...)
+	all = append(all, x.units.Problems()...)
 	if awaits := x.takeover.awaited(); awaits.Is(cause.WaitWatchdog) {
 		wait := lease.FencedWait(x.Leases.Length, x.Leases.Fence(x.name, 0))
 		all = append(all, problem.AwaitsWatchdog.With(problem.Fenced{Alias: x.name, Peer: awaits.Node, Wait: wait}))
@@ -106,13 +102,13 @@ func (x *Duty) problems() []problem.Problem {
 	if holder := x.network().holder; holder != "" {
 		all = append(all, problem.VIPOccupied.With(problem.AliasDetail{Alias: x.name, Detail: holder}))
 	}
-	all = append(all, x.siteProblems()...)
+	all = append(all, x.sites.Problems()...)
 	if hosts := x.Leases.Awaits(x.name); hosts != nil {
 		all = append(all, x.awaits(hosts))
 	}
 	status, since := x.Hooks.Running(failover.KindActivity, x.name)
 	hookRuns := status != "" && !cfg.HookStyle.Follows()
-	if hookRuns && !x.units.isWorking() {
+	if hookRuns && !x.units.IsWorking() {
 		hook := problem.Hook{Alias: x.name, Hook: "on-inactivate", Since: since, Limit: x.Config().HookTimeoutOf(cfg)}
 		if status == catalog.DutyActive.String() {
 			hook.Hook = "on-activate"
@@ -165,8 +161,8 @@ func (x *Duty) takeoverRow() problem.Typed[problem.AliasDetail] {
 	return problem.TakeoverFailed
 }
 
-// noteFailure keeps why this host has failed last.
-func (x *Duty) noteFailure(why cause.Cause) {
+// NoteFailure keeps why this host has failed last.
+func (x *Duty) NoteFailure(why cause.Cause) {
 	row := x.takeoverRow()
 	_, duty, _ := x.Records.Service(x.name)
 	isRepair := duty == catalog.DutyActive && x.db == nil && !x.cfg.Load().Cloud.IsSet() // a cloud follows a host that is active already
@@ -178,7 +174,7 @@ func (x *Duty) noteFailure(why cause.Cause) {
 		detail = why.Detail
 	}
 	failure := row.With(problem.AliasDetail{Alias: x.name, Detail: detail, Since: time.Now()})
-	x.failure.Store(new(x.units.withFailedUnit(failure)))
+	x.failure.Store(new(x.units.WithFailedUnit(failure)))
 }
 
 // noteHook keeps the failure of a hook, or forgets it.
@@ -189,7 +185,7 @@ func (x *Duty) noteHook(r hook.Result) {
 	}
 	active := r.Hook.Status == catalog.DutyActive.String()
 	if active && r.Err != nil {
-		x.noteFailure(cause.ActivateFailed.With(failed.Detail))
+		x.NoteFailure(cause.ActivateFailed.With(failed.Detail))
 	}
 	x.raised.Report(active && r.Err != nil && x.cfg.Load().HookStyle.Follows(), problem.NotifyFailed.With(failed))
 	counts := x.cfg.Load().HookStyle != config.StyleVRRP // a notify script may end with any status

@@ -73,12 +73,6 @@ func (d *Duties) NoteRoundOver(alias string) {
 	}
 }
 
-// StartsUnits reports whether the units of an alias are being started or stopped.
-func (d *Duties) StartsUnits(alias string) bool {
-	x := d.single.Get(alias)
-	return x != nil && x.units.isWorking()
-}
-
 func (x *Duty) unreachedProblems() []problem.Problem {
 	left := x.State.Unreached(x.name)
 	if !left.GoesLast || x.demotion.inForce()&catalog.Unreached == 0 {

@@ -23,8 +23,8 @@ import (
 	"murakumo/internal/lib/handover"
 	"murakumo/internal/node"
 	"murakumo/internal/node/daemon"
-	"murakumo/internal/node/duty"
 	"murakumo/internal/node/logging"
+	"murakumo/internal/node/unitduty"
 )
 
 // ErrNotConfigured is the error of a daemon that has neither a file nor flags.
@@ -40,7 +40,7 @@ type Options struct {
 	// Stderr gets the log, unless the configuration names a file.
 	Stderr io.Writer
 	// Machine is what the daemon resets if its watchdog fails to.
-	Machine duty.Machine
+	Machine unitduty.Machine
 	Version string
 }
 

@@ -264,7 +264,7 @@ func (c *Commands) RecoverArbiter(ctx context.Context, lost []netip.Addr) error 
 			return control.Errorf(control.Conflict, "%v does not answer: start its daemon, or name it if it is lost for good", at)
 		}
 	}
-	if len(c.Duties.SiteLayout().DataHosts) > 0 && slices.Contains(c.voterList(), c.View().Self()) {
+	if len(c.Sites.SiteLayout().DataHosts) > 0 && slices.Contains(c.voterList(), c.View().Self()) {
 		return c.recoverHere(ctx, lost) // other sites have to learn of the new arbiter
 	}
 	if err := c.Leases.Arbiter.Recover(ctx); err != nil {

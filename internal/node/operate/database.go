@@ -156,7 +156,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 	case err != nil:
 		return nil, err
 	}
-	gone := c.absent(ctx, alias, slices.Concat(db.DataHosts(), c.Duties.RecoveryHostsOf(alias)))
+	gone := c.absent(ctx, alias, slices.Concat(db.DataHosts(), c.Sites.RecoveryHostsOf(alias)))
 	lost, err := c.checkLost(ctx, alias, loss, gone)
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 		steps, err := c.moveHere(ctx, alias)
 		return steps, c.failed(ctx, alias, "move the primary to this host", err)
 	}
-	awaited, newest := c.Duties.AwaitedHosts(alias), newestOfLoss(db.Present())
+	awaited, newest := c.Sites.AwaitedHosts(alias), newestOfLoss(db.Present())
 	if needed := ascending(slices.Concat(gone.needed(), awaited)); len(except(needed, lost)) > 0 {
 		return nil, control.Errorf(control.Conflict, "%s", c.lossText(alias, needed, len(gone.data) > 0, newest))
 	}
@@ -178,7 +178,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 		return c.lossPlan(alias, lost, newest), nil
 	}
 	switch {
-	case c.recoversFromDisaster(alias) && (!gone.works || len(awaited) > 0 && !c.Duties.HasLatelyServed()):
+	case c.recoversFromDisaster(alias) && (!gone.works || len(awaited) > 0 && !c.Sites.HasLatelyServed()):
 		// The lost site may have recovered the arbiter, too. When it returns, the later recovery counts.
 		// Beside the primary of another database, a recovery would only put its lease at risk.
 		err = c.recoverHere(ctx, lost)
@@ -192,7 +192,7 @@ func (c *Commands) promote(ctx context.Context, alias string, loss control.Loss)
 		return nil, err
 	}
 	db.Orders().Promote(ctx, gone.data)
-	c.Duties.RuleOutPromotion(alias)
+	c.Sites.RuleOutPromotion(alias)
 	step := c.awaitPrimary(ctx, alias)
 	var missing []netip.Addr
 	if now := c.LocalDatabases.Describe()[alias]; now != nil { // a reload may have removed it
@@ -240,7 +240,7 @@ func (c *Commands) lossText(alias string, without []netip.Addr, data bool, newes
 	}
 	lost := commas(without)
 	if c.recoversFromDisaster(alias) {
-		lost = strings.Join(c.Duties.LostWords(without), ",")
+		lost = strings.Join(c.Sites.LostWords(without), ",")
 	}
 	return fmt.Sprintf("%s: no answer. %s Make sure that they are off, or two hosts accept writes. Then run: mrkmctl promote %s %s",
 		c.labels(without), loss, alias, lost)

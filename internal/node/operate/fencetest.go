@@ -13,7 +13,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/unitduty"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 )
@@ -53,7 +53,7 @@ func (c *Commands) testFence(ctx context.Context, o control.Order, user string) 
 	defer cancel(nil)
 	defer context.AfterFunc(*allowed, func() { cancel(errors.New("the daemon stops")) })()
 
-	device, err := c.Duties.WatchdogToTest()
+	device, err := c.Units.WatchdogToTest()
 	if err != nil {
 		return nil, control.Errorf(control.Conflict, "nothing was changed: %w", err)
 	}
@@ -98,8 +98,8 @@ func (c *Commands) starveWatchdog(ctx context.Context) ([]control.Step, error) {
 			}
 		}
 	})
-	var tested duty.Tested
-	fails, err := c.Duties.TestWatchdog(ctx, func(device duty.Tested) {
+	var tested unitduty.Tested
+	fails, err := c.Units.TestWatchdog(ctx, func(device unitduty.Tested) {
 		tested = device
 		c.commanded(ctx, "", "armed the watchdog %s for a test, in which it resets this host", device.Device)
 		text := fmt.Sprintf("%s resets this host in %.0f s, unless you press ctrl-c. After the boot, mrkmctl doctor has the result", device.Device, device.Timeout.Seconds())
@@ -161,7 +161,7 @@ func (c *Commands) endTestDrain(ctx context.Context) error {
 
 // watchdogReport returns what doctor shows of the watchdog, nil on a host without a fence.
 func (c *Commands) watchdogReport() *doctor.Watchdog {
-	test := c.Duties.LastWatchdogTest()
+	test := c.Units.LastWatchdogTest()
 	if test.Device == "" {
 		return nil
 	}

@@ -14,7 +14,7 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/shell"
-	"murakumo/internal/node/duty"
+	"murakumo/internal/node/cloudduty"
 	"murakumo/internal/report/control"
 )
 
@@ -144,7 +144,7 @@ func (c *Commands) objection(ctx context.Context, s roster.Service, target catal
 	if refusal := c.refusal(ctx, s, target); refusal != "" {
 		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so no commit would be confirmed: %s. When that is repaired, mrkmctl doctor tests it at once", s.Name, c.label(target), refusal)
 	}
-	cloud := c.Duties.AskCloud(ctx, target, duty.CloudArgs{Alias: s.Name, Test: true})
+	cloud := c.Clouds.AskCloud(ctx, target, cloudduty.CloudArgs{Alias: s.Name, Test: true})
 	if cloud != nil && cloud.Doubt != "" {
 		return true, control.Errorf(control.Conflict, "the cloud may not move the address of %s to %s, so this could cause an outage: %s", s.Name, c.label(target), cloud.Doubt)
 	}
@@ -206,7 +206,7 @@ func (c *Commands) endInTurn(ctx context.Context, s roster.Service, hosts []rost
 func (c *Commands) confirmCloud(ctx context.Context, alias string, host catalog.Owner, begin time.Time) control.Step {
 	doubt, began := "", false
 	for {
-		r := c.Duties.AskCloud(ctx, host, duty.CloudArgs{Alias: alias})
+		r := c.Clouds.AskCloud(ctx, host, cloudduty.CloudArgs{Alias: alias})
 		if r != nil && r.Delivered {
 			return control.Step{Alias: alias, Text: fmt.Sprintf("the cloud has moved the address, %.1f s after the command", time.Since(begin).Seconds())}
 		}

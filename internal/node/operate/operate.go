@@ -20,10 +20,13 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/machine"
 	"murakumo/internal/lib/wake"
+	"murakumo/internal/node/cloudduty"
 	"murakumo/internal/node/dbduty"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/node/health"
 	"murakumo/internal/node/publish"
+	"murakumo/internal/node/sitewatch"
+	"murakumo/internal/node/unitduty"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/journal"
@@ -45,6 +48,9 @@ type Options struct {
 	VIPs    duty.VIPs
 	// LocalDatabases are the databases of this host.
 	LocalDatabases *dbduty.Databases
+	Units          *unitduty.Host
+	Clouds         *cloudduty.Clouds
+	Sites          *sitewatch.Watcher
 	// Excluded is set when this node leaves the cluster or returns.
 	Excluded wake.Signal
 	// Changed is set when there is another configuration, or a measurement finds a broken hook.

@@ -53,7 +53,7 @@ func (c *Commands) handleWork(ctx context.Context, _ netip.Addr, alias string) *
 
 func (c *Commands) workOnUnits(ctx context.Context, alias string) *work {
 	var w work
-	w.Units, w.Busy = c.Duties.WorkOnUnits(ctx, alias)
+	w.Units, w.Busy = c.Units.WorkOnUnits(ctx, alias)
 	own, _ := c.service(alias).Candidate(c.View().Self())
 	if w.Units && (own.Role == roster.Starting || own.Role == roster.Stopping) {
 		w.Long = longTakeover

@@ -30,12 +30,12 @@ func (c *Commands) PromoteWithout(ctx context.Context, alias string, loss contro
 
 func (c *Commands) recoversFromDisaster(alias string) bool {
 	d := c.Config().Duty(alias)
-	return d != nil && d.Database != nil && (d.Database.Sites == catalog.DisasterRecovery || c.Duties.Recovers(alias))
+	return d != nil && d.Database != nil && (d.Database.Sites == catalog.DisasterRecovery || c.Sites.Recovers(alias))
 }
 
 // hostsOfLoss returns all hosts that an operator gives up, or why one of them is not lost. silent may be in no table.
 func (c *Commands) hostsOfLoss(ctx context.Context, loss control.Loss, silent []netip.Addr) ([]netip.Addr, error) {
-	layout := c.Duties.SiteLayout()
+	layout := c.Sites.SiteLayout()
 	known := slices.Concat(silent, layout.DataHosts, layout.Voters, layout.Seated, slices.Collect(maps.Keys(c.Gossip.Hosts())))
 	for m := range c.View().Members() {
 		if m.Status != catalog.Removed {

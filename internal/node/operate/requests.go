@@ -12,7 +12,7 @@ import (
 	"murakumo/internal/report/why"
 )
 
-// This file declares the requests that commands send to other hosts. Package duty has more.
+// This file declares the requests that commands send to other hosts. Package dbduty has more.
 
 // Requests for explanations. Where the arguments are a string, they are the alias.
 var (
@@ -87,7 +87,7 @@ func (c *Commands) HandleRequests() {
 		return time.Now()
 	})
 	measureRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) doctor.Report {
-		return *c.measure(ctx, justNow(), c.Duties.TestClouds, c.dryRun)
+		return *c.measure(ctx, justNow(), c.Clouds.TestClouds, c.dryRun)
 	})
 	surveyRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) doctor.Report {
 		return *c.measure(ctx, justNow())

@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/report/journal"
+	"murakumo/internal/report/why"
 )
 
 // This file watches the units of a duty, and reports what is wrong with them.
@@ -48,19 +49,19 @@ type unitRun struct {
 	works, restarts int
 }
 
-// watch watches the units until ctx is done.
-func (u *units) watch(ctx context.Context) error {
+// Watch watches the units until ctx is done.
+func (u *Units) Watch(ctx context.Context) error {
 	orders := map[string]orderAttempt{}
 	var checking checkRun
 	defer func() { checking.End() }()
 	for {
 		var next <-chan time.Time
-		if names := u.cfg.Load().Units; len(names) > 0 {
+		if names := u.settings().Units; len(names) > 0 {
 			next = time.After(u.examine(ctx, names))
 		}
 		u.runCheck(ctx, &checking)
 		if next != nil {
-			u.findPulledIn(ctx, u.cfg.Load().Units)
+			u.findPulledIn(ctx, u.settings().Units)
 			u.keepGates()
 			u.stopStrays(ctx)
 			u.watchDisks(ctx)
@@ -75,8 +76,11 @@ func (u *units) watch(ctx context.Context) error {
 	}
 }
 
+// SettingsChanged makes the watcher look at the units now, after a reload.
+func (u *Units) SettingsChanged() { u.look.Set() }
+
 // examine asks systemd, and tells the driver of a unit that has died. It returns the time until the next look.
-func (u *units) examine(ctx context.Context, names []string) time.Duration {
+func (u *Units) examine(ctx context.Context, names []string) time.Duration {
 	u.mu.Lock()
 	works, obstacle := u.works, u.missing()
 	others, began := u.displaced(), time.Now()
@@ -86,7 +90,7 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	u.asking = began
 	u.mu.Unlock()
 	asking, cancel := context.WithTimeout(ctx, showPatience)
-	seen, err := u.Systemd.Show(asking, slices.Concat(names, others)...)
+	seen, err := u.host.Systemd.Show(asking, slices.Concat(names, others)...)
 	cancel()
 	rest := min(restFactor*time.Since(began), maxRest)
 	u.addAwaited(ctx, seen)
@@ -98,12 +102,12 @@ func (u *units) examine(ctx context.Context, names []string) time.Duration {
 	case ctx.Err() != nil:
 	case err != nil && u.blind == nil:
 		u.blind = &problem.AliasDetail{Alias: u.name, Detail: err.Error(), Since: began}
-		u.Log.Warn("could not ask systemd about the units; nothing is changed", "alias", u.name, "error", err, "problem", problem.UnitsUnknown.Code)
+		u.host.Log.Warn("could not ask systemd about the units; nothing is changed", "alias", u.name, "error", err, "problem", problem.UnitsUnknown.Code)
 	case err == nil:
 		u.shown, u.shownAfter, u.blind = seen, works, nil
 		u.explainStart()
 		u.retryIfStarted(began)
-		if isCurrent := slices.Equal(names, u.cfg.Load().Units); isCurrent && u.shouldRun && u.isSeenAtRest() {
+		if isCurrent := slices.Equal(names, u.settings().Units); isCurrent && u.shouldRun && u.isSeenAtRest() {
 			u.noteRestarts()
 			u.judge(ctx, u.expected(), began)
 		}
@@ -127,7 +131,7 @@ type unstarted struct {
 
 // retryIfStarted ends the pause after a failed start when that unit has lasted from one look to the next, as after a
 // repair and systemctl start. Clients can be served from then on. The caller holds mu.
-func (u *units) retryIfStarted(asked time.Time) {
+func (u *Units) retryIfStarted(asked time.Time) {
 	failed := &u.unstarted
 	i := slices.IndexFunc(u.shown, func(unit systemd.Unit) bool { return unit.Name == failed.name })
 	switch {
@@ -143,23 +147,23 @@ func (u *units) retryIfStarted(asked time.Time) {
 }
 
 // isSeenAtRest reports whether the daemon has neither started nor stopped a unit since before the latest look. The caller holds mu.
-func (u *units) isSeenAtRest() bool { return !u.working && u.shownAfter == u.works }
+func (u *Units) isSeenAtRest() bool { return !u.working && u.shownAfter == u.works }
 
 // displaced returns the units that had to run at the latest look, and that the file no longer has. The caller holds mu.
-func (u *units) displaced() []string {
+func (u *Units) displaced() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.restarts)), u.isListed)
 }
 
-func (u *units) isListed(unit string) bool { return slices.Contains(u.cfg.Load().Units, unit) }
+func (u *Units) isListed(unit string) bool { return slices.Contains(u.settings().Units, unit) }
 
 // expected returns the units that have to run. A mistake in a new file must not stop a service that works: as
 // long as one of its units cannot start, only those count that have run, also one that a typo has displaced.
 // The caller holds mu.
-func (u *units) expected() []systemd.Unit {
+func (u *Units) expected() []systemd.Unit {
 	if u.missing() == "" {
 		return u.present()
 	}
-	started := u.Started.Of(u.name).Names
+	started := u.host.Started.Of(u.name).Names
 	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool {
 		return unit.State == systemd.Stopped && !slices.Contains(started, unit.Name)
 	})
@@ -167,7 +171,7 @@ func (u *units) expected() []systemd.Unit {
 
 // noteRestarts records each unit that has begun another life, although neither the daemon nor Restart= has started one.
 // That changes no state. The caller holds mu.
-func (u *units) noteRestarts() {
+func (u *Units) noteRestarts() {
 	runs := map[string]unitRun{}
 	for _, unit := range u.present() {
 		last, now := u.runs[unit.Name], unitRun{unit.Run, u.works, unit.Restarts}
@@ -175,8 +179,8 @@ func (u *units) noteRestarts() {
 			now = last
 		}
 		if last.id != "" && now.id != last.id && now.works == last.works && now.restarts <= last.restarts {
-			u.Log.Info("a unit was restarted, and not by the daemon", "alias", u.name, "unit", unit.Name)
-			u.Journal.Add(journal.Entry{Event: journal.UnitRestarted, Alias: u.name, Note: unit.Name})
+			u.host.Log.Info("a unit was restarted, and not by the daemon", "alias", u.name, "unit", unit.Name)
+			u.host.Journal.Add(journal.Entry{Event: journal.UnitRestarted, Alias: u.name, Note: unit.Name})
 		}
 		runs[unit.Name] = now
 	}
@@ -185,7 +189,7 @@ func (u *units) noteRestarts() {
 
 // judge finds the first unit that does not run, or that systemd has restarted since the last look. A unit with a
 // job is not dead: an operator restarts it, for example. The caller holds mu.
-func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.Time) {
+func (u *Units) judge(ctx context.Context, expected []systemd.Unit, asked time.Time) {
 	before, was, reported := u.restarts, u.down, u.harm()
 	u.restarts, u.down = map[string]int{}, nil
 	var names []string
@@ -195,8 +199,8 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 			u.restarts[unit.Name] = min(restarts, unit.Restarts) // a restart is judged when it has ended
 		}
 	}
-	u.Started.Add(u.name, names) // one that a reload has added may have run before
-	_, paused := u.pause()
+	u.host.Started.Add(u.name, names) // one that a reload has added may have run before
+	_, paused := u.Pause()
 	hangs := u.judgeCheck(expected, asked, paused)
 	for _, unit := range expected {
 		restarts, known := before[unit.Name]
@@ -238,7 +242,7 @@ func (u *units) judge(ctx context.Context, expected []systemd.Unit, asked time.T
 		u.lastLine.text = ""
 	}
 	if now := u.harm(); now.Code != reported.Code || now.Manner != reported.Manner {
-		u.Look.Set()
+		u.host.Look.Set()
 	}
 }
 
@@ -252,8 +256,8 @@ const startsAgain = "starts again"
 const slowStart = 5 * time.Second
 
 // harm returns why clients may get nothing from the units; zero: they work. The caller holds mu.
-func (u *units) harm() problem.Problem {
-	_, paused := u.pause()
+func (u *Units) harm() problem.Problem {
+	_, paused := u.Pause()
 	unchecked := u.checkProblem(paused)
 	switch {
 	case paused && u.down != nil:
@@ -279,21 +283,21 @@ func (u *units) harm() problem.Problem {
 }
 
 // HasDyingUnit reports whether a unit of an alias has died on this host soon after its start, and has not lasted since.
-func (d *Duties) HasDyingUnit(alias string) bool {
-	x := d.single.Get(alias)
-	if x == nil {
+func (h *Host) HasDyingUnit(alias string) bool {
+	u := h.byAlias.Get(alias)
+	if u == nil {
 		return false
 	}
-	x.units.mu.Lock()
-	defer x.units.mu.Unlock()
-	return x.units.lives.HasDiedYoung()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.lives.HasDiedYoung()
 }
 
 // died tells the driver of a unit that has ended. That repeats until it runs again, and only news goes into log and journal.
-func (u *units) died(detail string, isNews bool) {
+func (u *Units) died(detail string, isNews bool) {
 	if why := cause.UnitDied.With(detail); isNews {
-		u.Log.Warn("a unit has ended; starting it again", "alias", u.name, "why", why.String(), "problem", problem.UnitDown.Code)
-		u.Journal.Add(journal.Entry{Event: journal.Attention, Alias: u.name, Why: why.String(), Cause: why})
+		u.host.Log.Warn("a unit has ended; starting it again", "alias", u.name, "why", why.String(), "problem", problem.UnitDown.Code)
+		u.host.Journal.Add(journal.Entry{Event: journal.Attention, Alias: u.name, Why: why.String(), Cause: why})
 	}
 	u.driver.UnitDied(detail)
 }
@@ -306,7 +310,7 @@ type orderAttempt struct {
 
 // orderStops makes a shutdown of the host stop the daemon before the units. Then they stop in their order, and after the VIPs have left.
 // The first attempt comes during a takeover, when a slow host can be too busy for it.
-func (u *units) orderStops(ctx context.Context, orders map[string]orderAttempt) {
+func (u *Units) orderStops(ctx context.Context, orders map[string]orderAttempt) {
 	u.mu.Lock()
 	seen := u.shown
 	u.mu.Unlock()
@@ -316,22 +320,22 @@ func (u *units) orderStops(ctx context.Context, orders map[string]orderAttempt) 
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, showPatience)
-		err := u.Systemd.OrderStop(asking, unit.Name)
+		err := u.host.Systemd.OrderStop(asking, unit.Name)
 		cancel()
 		orders[unit.Name] = orderAttempt{done: err == nil, at: time.Now()}
 		if err != nil && ctx.Err() == nil && last.at.IsZero() {
-			u.Log.Warn("a shutdown of this host may stop a unit before the daemon does", "alias", u.name, "unit", unit.Name, "error", err)
+			u.host.Log.Warn("a shutdown of this host may stop a unit before the daemon does", "alias", u.name, "unit", unit.Name, "error", err)
 		}
 	}
 }
 
 // present returns the units that were seen, without those that a reload has removed. The caller holds mu.
-func (u *units) present() []systemd.Unit {
+func (u *Units) present() []systemd.Unit {
 	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool { return !u.isListed(unit.Name) })
 }
 
 // missing returns which unit cannot start here, "" if none is known. The caller holds mu.
-func (u *units) missing() string {
+func (u *Units) missing() string {
 	for _, unit := range u.present() {
 		if unit.Missing != "" {
 			return "the unit " + unit.Name + " cannot start: " + unit.Missing
@@ -340,10 +344,10 @@ func (u *units) missing() string {
 	return ""
 }
 
-// obstacle returns why this host cannot start the units, "" if it can.
-func (u *units) obstacle() string {
-	if u.cfg.Load().Fence {
-		if _, unusable := u.fence.wait(); unusable != nil {
+// Obstacle returns why this host cannot start the units, "" if it can.
+func (u *Units) Obstacle() string {
+	if u.settings().Fence {
+		if _, unusable := u.host.fence.wait(); unusable != nil {
 			return "it has no watchdog: " + unusable.Error()
 		}
 	}
@@ -352,21 +356,28 @@ func (u *units) obstacle() string {
 	return cmp.Or(u.missing(), u.strayObstacle(), u.mountObstacle())
 }
 
-func (u *units) isWorking() bool {
+// IsWorking reports whether the daemon is starting or stopping the units.
+func (u *Units) IsWorking() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.working
 }
 
-// activity returns the start or the stop of a unit that is under way, or nil.
-func (u *units) activity() *problem.Problem {
+// Report adds to a report the start or the stop of a unit that is under way.
+func (u *Units) Report(r *why.Report) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.busy
+	if u.busy == nil {
+		return
+	}
+	r.Hook = "" // the hook only follows
+	r.Unit = u.busy.Arguments["unit"]
+	r.UnitSince = u.busy.Since
+	r.UnitStops = u.busy.Code == problem.UnitStopping.Code
 }
 
 // stopLimit returns how long a stop of all units may take.
-func (u *units) stopLimit() (limit time.Duration) {
+func (u *Units) stopLimit() (limit time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, unit := range u.present() {
@@ -376,19 +387,24 @@ func (u *units) stopLimit() (limit time.Duration) {
 }
 
 // UnitsStopLimit returns how long a daemon that stops may have to wait for units.
-func (d *Duties) UnitsStopLimit() (limit time.Duration) {
-	for _, x := range d.single.List() {
-		limit = max(limit, x.units.stopLimit())
+func (h *Host) UnitsStopLimit() (limit time.Duration) {
+	for _, u := range h.byAlias.List() {
+		limit = max(limit, u.stopLimit())
 	}
 	return limit
 }
 
-func (u *units) problems() (all []problem.Problem) {
-	cfg := u.cfg.Load()
+// Problems returns what is wrong with the units, their disks and their fence.
+func (u *Units) Problems() []problem.Problem {
+	return slices.Concat(u.raised.Problems(), u.unitProblems(), u.diskProblems())
+}
+
+func (u *Units) unitProblems() (all []problem.Problem) {
+	cfg := u.settings()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if cfg.Fence {
-		all = u.fence.problems(u.name, u.shouldRun)
+		all = u.host.fence.problems(u.name, u.shouldRun)
 	}
 	harm := u.harm()
 	if u.busy != nil {
@@ -420,4 +436,10 @@ func (u *units) problems() (all []problem.Problem) {
 		}
 	}
 	return append(all, u.gateProblems()...)
+}
+
+// StartsUnits reports whether the units of an alias are being started or stopped.
+func (h *Host) StartsUnits(alias string) bool {
+	u := h.byAlias.Get(alias)
+	return u != nil && u.IsWorking()
 }

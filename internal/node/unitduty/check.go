@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"cmp"
@@ -77,14 +77,14 @@ func subjectOf(cfg *config.Duty, all []systemd.Unit) string {
 }
 
 // hasPassed reports whether the check has passed in the present run. The caller holds mu.
-func (u *units) hasPassed() bool {
-	return u.check.subject != "" && u.Started.Of(u.name).Passed == u.check.subject
+func (u *Units) hasPassed() bool {
+	return u.check.subject != "" && u.host.Started.Of(u.name).Passed == u.check.subject
 }
 
 // judgeCheck takes a look at the units that began at some time, and reports whether they hang. A failure counts only if a later
 // look finds the same run: an operator may have restarted them. The caller holds mu.
-func (u *units) judgeCheck(all []systemd.Unit, asked time.Time, paused bool) (hangs bool) {
-	c, cfg := &u.check, u.cfg.Load()
+func (u *Units) judgeCheck(all []systemd.Unit, asked time.Time, paused bool) (hangs bool) {
+	c, cfg := &u.check, u.settings()
 	script := ""
 	if cfg.UnitCheck != nil {
 		script = cfg.UnitCheck.String()
@@ -93,7 +93,7 @@ func (u *units) judgeCheck(all []systemd.Unit, asked time.Time, paused bool) (ha
 		c.checkResult = checkResult{subject: subject, script: script, since: asked}
 	}
 	if !u.hasPassed() {
-		u.Started.SetPassed(u.name, "")
+		u.host.Started.SetPassed(u.name, "")
 	}
 	if paused || c.restartedFor != script {
 		c.restartedFor = ""
@@ -136,7 +136,7 @@ func cpuOf(all []systemd.Unit) (sum time.Duration) {
 }
 
 // afterHung returns the work of a transition, which first stops the units that hang.
-func (u *units) afterHung(t failover.Transition, work func(context.Context) error) func(context.Context) error {
+func (u *Units) afterHung(t failover.Transition, work func(context.Context) error) func(context.Context) error {
 	starts := t.Status == catalog.DutyActive.String()
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -160,12 +160,12 @@ func (u *units) afterHung(t failover.Transition, work func(context.Context) erro
 }
 
 // stopHung stops units, the last one first, and ends their run.
-func (u *units) stopHung(ctx context.Context, names []string) error {
+func (u *Units) stopHung(ctx context.Context, names []string) error {
 	for _, name := range slices.Backward(names) {
 		if err := u.disks().adoptUnseen(ctx, name); err != nil { // its release needs that for the proof
 			return unitError{name, err}
 		}
-		err := u.change(ctx, problem.UnitStopping, u.Systemd.StopHung, name)
+		err := u.change(ctx, problem.UnitStopping, u.host.Systemd.StopHung, name)
 		if _, isGone := errors.AsType[systemd.StopCommandError](err); err != nil && !isGone { // ExecStop cannot talk to a server that hangs
 			return err
 		}
@@ -173,13 +173,13 @@ func (u *units) stopHung(ctx context.Context, names []string) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.check.checkResult, u.check.hung = checkResult{}, nil
-	u.Started.SetPassed(u.name, "")
+	u.host.Started.SetPassed(u.name, "")
 	return nil
 }
 
 // runCheck replaces the driver when the subject or the rule has changed.
-func (u *units) runCheck(ctx context.Context, run *checkRun) {
-	cfg := u.cfg.Load()
+func (u *Units) runCheck(ctx context.Context, run *checkRun) {
+	cfg := u.settings()
 	u.mu.Lock()
 	subject, rule := u.check.subject, cfg.UnitRule
 	if subjectOf(cfg, u.expected()) != subject { // a reload or a stop has come since the latest judgement
@@ -200,8 +200,8 @@ func (u *units) runCheck(ctx context.Context, run *checkRun) {
 	}
 }
 
-func (u *units) checkDriver(subject string, cfg config.HealthCheck) *failover.HealthDriver {
-	probe := check.Repeated(u.Options.Probe(cfg))
+func (u *Units) checkDriver(subject string, cfg config.HealthCheck) *failover.HealthDriver {
+	probe := check.Repeated(u.host.Probe(cfg))
 	// note changes the result, unless it has another subject by now.
 	note := func(change func(c *unitCheck)) {
 		u.mu.Lock()
@@ -212,8 +212,8 @@ func (u *units) checkDriver(subject string, cfg config.HealthCheck) *failover.He
 	}
 	return failover.NewHealthDriver(failover.HealthDriver{
 		Name: "unit-check of " + u.name, Rule: cfg.Rule,
-		Addr:  func() netip.Addr { return u.Self },
-		Shell: failover.Shell{Log: u.Log, Act: func(failover.Transition, string) {}},
+		Addr:  func() netip.Addr { return u.host.Self },
+		Shell: failover.Shell{Log: u.host.Log, Act: func(failover.Transition, string) {}},
 		Check: func(ctx context.Context) error {
 			err := probe(ctx)
 			if err == nil || errors.Is(err, check.ErrTakenOut) { // a file does not make a server hang
@@ -232,11 +232,11 @@ func (u *units) checkDriver(subject string, cfg config.HealthCheck) *failover.He
 				c.health, c.since, c.failure = h, time.Now(), c.why()
 				if h == failover.Healthy {
 					c.restartedFor = ""
-					u.Started.SetPassed(u.name, subject)
+					u.host.Started.SetPassed(u.name, subject)
 				}
 			})
 			u.look.Set()
-			u.Look.Set()
+			u.host.Look.Set()
 		},
 	})
 }
@@ -250,12 +250,12 @@ func (r *checkResult) why() string {
 }
 
 // checkProblem returns why the check does not show that running units work; zero: it does. The caller holds mu.
-func (u *units) checkProblem(paused bool) problem.Problem {
+func (u *Units) checkProblem(paused bool) problem.Problem {
 	c := &u.check
 	about := problem.AliasDetail{Alias: u.name, Detail: c.why(), Since: c.since}
 	fails := c.health == failover.Unhealthy
 	switch {
-	case u.cfg.Load().UnitCheck == nil, !u.shouldRun, u.hasPassed() && !fails:
+	case u.settings().UnitCheck == nil, !u.shouldRun, u.hasPassed() && !fails:
 	case fails && paused:
 		return problem.UnitCheckPaused.With(about)
 	case c.restartedFor != "":

@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/failover"
@@ -33,10 +34,14 @@ type Systemd interface {
 	LastLineWithClues(ctx context.Context, unit systemd.Unit) string
 }
 
-// units are those of one duty. A duty without the key has none.
-type units struct {
-	*Duty
-	look wake.Signal // makes the watcher look now
+// Units are the units of one duty. A duty without the key has none.
+type Units struct {
+	host     *Host
+	name     string
+	settings func() *config.Duty
+	driver   Driver
+	look     wake.Signal // makes the watcher look now
+	raised   problem.Set
 
 	mu sync.Mutex // guards what follows
 	// mayRun reports that no stop has succeeded since the last start, or since the daemon began.
@@ -83,16 +88,21 @@ func (e unitError) Error() string {
 
 func (e unitError) Unwrap() error { return e.err }
 
-// newUnits returns the units of a duty that the last daemon has left in this state.
-func (x *Duty) newUnits(last catalog.Duty) *units {
-	wasStandby := last == catalog.DutyInactive && !x.State.Duty(x.name).IsOwing() && !x.Started.Has(x.name)
-	return &units{Duty: x, look: wake.New(), mayRun: !wasStandby, shouldRun: last == catalog.DutyActive}
+// HasCaused reports whether an error comes from the work of [Units.Work], and not from the hook after it.
+func (u *Units) HasCaused(err error) bool {
+	_, ofUnits := errors.AsType[unitError](err)
+	return ofUnits
 }
 
-// work returns what has to succeed before the hook of a transition, nil for nothing. A later
-// transition does not wait for a start.
-func (u *units) work(t failover.Transition) func(context.Context) error {
-	names, starts := u.cfg.Load().Units, t.Status == catalog.DutyActive.String()
+// Work returns what has to succeed before the hook of a transition, nil for nothing.
+func (u *Units) Work(t failover.Transition) func(context.Context) error {
+	return u.afterHung(t, u.work(t))
+}
+
+// work returns the start or the stop of a transition, nil for neither. A later transition does not
+// wait for a start.
+func (u *Units) work(t failover.Transition) func(context.Context) error {
+	names, starts := u.settings().Units, t.Status == catalog.DutyActive.String()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.orders++
@@ -100,14 +110,14 @@ func (u *units) work(t failover.Transition) func(context.Context) error {
 	if !starts {
 		u.endStarts()
 	}
-	if len(names) == 0 && !u.Started.Has(u.name) {
+	if len(names) == 0 && !u.host.Started.Has(u.name) {
 		u.mayRun, u.shouldRun = starts, starts // a reload can add units
 		return nil
 	}
 	if !starts {
 		return u.counted(func(ctx context.Context) error { return u.stop(ctx, order, names) })
 	}
-	u.wasStandby = u.wasStandby || !u.shouldRun && !u.Started.Has(u.name)
+	u.wasStandby = u.wasStandby || !u.shouldRun && !u.host.Started.Has(u.name)
 	u.mayRun = true
 	if u.tenure == nil {
 		u.tenure, u.endTenure = context.WithCancel(context.Background())
@@ -119,7 +129,7 @@ func (u *units) work(t failover.Transition) func(context.Context) error {
 }
 
 // during runs a start, as long as its tenure lasts.
-func (u *units) during(ctx, tenure context.Context, start func(context.Context) error) error {
+func (u *Units) during(ctx, tenure context.Context, start func(context.Context) error) error {
 	ended := make(chan struct{})
 	note := func(running chan struct{}) {
 		u.mu.Lock()
@@ -139,7 +149,7 @@ func (u *units) during(ctx, tenure context.Context, start func(context.Context) 
 }
 
 // endStarts ends the start that runs, and those that wait. The caller holds mu.
-func (u *units) endStarts() {
+func (u *Units) endStarts() {
 	u.shouldRun, u.down, u.lives = false, nil, availability.Lives{}
 	u.lastLine.text = ""
 	if u.tenure != nil {
@@ -148,8 +158,11 @@ func (u *units) endStarts() {
 	}
 }
 
+// End begins to stop the units of a duty that has ended. It does not wait for them.
+func (u *Units) End() { u.host.stopOrphans(u.name, u.abandon()) }
+
 // abandon is for a duty that has ended. No unit starts when the channel is closed, or if it is nil.
-func (u *units) abandon() <-chan struct{} {
+func (u *Units) abandon() <-chan struct{} {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.endStarts()
@@ -157,7 +170,7 @@ func (u *units) abandon() <-chan struct{} {
 }
 
 // counted makes the watcher ignore what it sees during some work, and look after it.
-func (u *units) counted(work func(context.Context) error) func(context.Context) error {
+func (u *Units) counted(work func(context.Context) error) func(context.Context) error {
 	mark := func(working bool) {
 		u.mu.Lock()
 		defer u.mu.Unlock()
@@ -169,7 +182,7 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 	}
 	return func(ctx context.Context) error {
 		mark(true)
-		defer u.Look.Set()
+		defer u.host.Look.Set()
 		defer u.look.Set()
 		defer mark(false)
 		return work(ctx)
@@ -178,18 +191,18 @@ func (u *units) counted(work func(context.Context) error) func(context.Context) 
 
 // start makes all units run, in their order. A unit never runs on without those before it: if an
 // earlier one has died, the later ones are stopped first.
-func (u *units) start(ctx context.Context, order int, transition uint64, names []string) error {
+func (u *Units) start(ctx context.Context, order int, transition uint64, names []string) error {
 	u.mu.Lock()
 	u.lastFailed = ""
 	u.mu.Unlock()
 	hasStrays := u.takeOverStrays()
-	u.Started.Add(u.name, names)
-	if u.cfg.Load().Fence {
-		if err := u.fence.arm(ctx, u.name); err != nil {
+	u.host.Started.Add(u.name, names)
+	if u.settings().Fence {
+		if err := u.host.fence.arm(ctx, u.name); err != nil {
 			return unitError{err: err}
 		}
 	}
-	seen, err := u.Systemd.Show(ctx, names...)
+	seen, err := u.host.Systemd.Show(ctx, names...)
 	if err != nil {
 		return unitError{err: err}
 	}
@@ -205,7 +218,7 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 		if seen[i].State == systemd.Stopped {
 			continue
 		}
-		if err := u.change(ctx, problem.UnitStopping, u.Systemd.Stop, names[i]); err != nil {
+		if err := u.change(ctx, problem.UnitStopping, u.host.Systemd.Stop, names[i]); err != nil {
 			return err
 		}
 	}
@@ -231,7 +244,7 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 	u.restarts = nil // the watcher counts from here
 	if u.shouldRun {
 		hasStartedOne := running < len(names)
-		u.lives.Started(time.Now(), hasStartedOne && roster.ServiceOf(u.Catalog.View(), u.name, nil).HasFailedBefore())
+		u.lives.Started(time.Now(), hasStartedOne && roster.ServiceOf(u.host.Catalog.View(), u.name, nil).HasFailedBefore())
 	}
 	return nil
 }
@@ -239,8 +252,8 @@ func (u *units) start(ctx context.Context, order int, transition uint64, names [
 var errNoVIPs = errors.New("this host may not add the virtual IPs, so the last unit does not start")
 
 // addVIPs makes the driver add the virtual IPs, which the last unit may bind.
-func (u *units) addVIPs(ctx context.Context, transition uint64) error {
-	u.noteVIPs(errNoVIPs)
+func (u *Units) addVIPs(ctx context.Context, transition uint64) error {
+	u.NoteVIPs(errNoVIPs)
 	if err := u.driver.Prepared(ctx, transition); err != nil {
 		return err
 	}
@@ -252,7 +265,8 @@ func (u *units) addVIPs(ctx context.Context, transition uint64) error {
 	return u.vipsErr
 }
 
-func (u *units) noteVIPs(err error) {
+// NoteVIPs takes the result of an attempt to add the virtual IPs.
+func (u *Units) NoteVIPs(err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.vipsErr = err
@@ -260,14 +274,14 @@ func (u *units) noteVIPs(err error) {
 
 // stop stops all units, the last one first, also those that the file has lost since their start.
 // After a failure, the earlier ones stay: the later one may still need them.
-func (u *units) stop(ctx context.Context, order int, names []string) error {
-	if u.Started.Has(u.name) {
-		u.Started.Add(u.name, names) // one that a reload has added may run
+func (u *Units) stop(ctx context.Context, order int, names []string) error {
+	if u.host.Started.Has(u.name) {
+		u.host.Started.Add(u.name, names) // one that a reload has added may run
 	} else if u.isOpenByHand() {
 		names = nil // an operator has started them, and this is the stop of a daemon that begins
 	}
-	u.closeGates(u.name, u.Started.Of(u.name).With(names))
-	for _, name := range slices.Backward(u.Started.Of(u.name).With(names)) {
+	u.host.closeGates(u.name, u.host.Started.Of(u.name).With(names))
+	for _, name := range slices.Backward(u.host.Started.Of(u.name).With(names)) {
 		if err := u.change(ctx, problem.UnitStopping, u.disks().stop, name); err != nil {
 			u.mu.Lock()
 			defer u.mu.Unlock()
@@ -275,7 +289,7 @@ func (u *units) stop(ctx context.Context, order int, names []string) error {
 			return err
 		}
 	}
-	u.noteStopped(ctx, u.name)
+	u.host.noteStopped(ctx, u.name)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.mayRun, u.stuck = order != u.orders, nil
@@ -283,7 +297,7 @@ func (u *units) stop(ctx context.Context, order int, names []string) error {
 }
 
 // change starts or stops one unit. Meanwhile, operators see that as a row.
-func (u *units) change(ctx context.Context, row problem.Typed[problem.Unit], do func(context.Context, string) error, name string) error {
+func (u *Units) change(ctx context.Context, row problem.Typed[problem.Unit], do func(context.Context, string) error, name string) error {
 	if err := ctx.Err(); err != nil {
 		return unitError{name, err}
 	}
@@ -300,13 +314,13 @@ func (u *units) change(ctx context.Context, row problem.Typed[problem.Unit], do 
 	case err != nil && ctx.Err() != nil:
 		err = fmt.Errorf("the daemon has given up waiting for it: %w", context.Cause(ctx))
 	case err != nil && starts:
-		u.Log.Error("a unit did not start", append(attrs, "error", err, "problem", problem.TakeoverFailed.Code)...)
+		u.host.Log.Error("a unit did not start", append(attrs, "error", err, "problem", problem.TakeoverFailed.Code)...)
 	case err != nil:
-		u.Log.Error("a unit did not stop", append(attrs, "error", err, "problem", problem.UnitStopFails.Code)...)
+		u.host.Log.Error("a unit did not stop", append(attrs, "error", err, "problem", problem.UnitStopFails.Code)...)
 	case starts:
-		u.Log.Info("unit started", attrs...)
+		u.host.Log.Info("unit started", attrs...)
 	default:
-		u.Log.Info("unit stopped", attrs...)
+		u.host.Log.Info("unit stopped", attrs...)
 	}
 	if err != nil {
 		return unitError{name, err}
@@ -315,20 +329,20 @@ func (u *units) change(ctx context.Context, row problem.Typed[problem.Unit], do 
 }
 
 // about returns the arguments of a row about a unit.
-func (u *units) about(unit, detail string, since time.Time) problem.Unit {
+func (u *Units) about(unit, detail string, since time.Time) problem.Unit {
 	return problem.Unit{Alias: u.name, Unit: unit, Name: shell.Word(unit), Detail: detail, Since: since}
 }
 
-// unproven reports whether the duty has units, and no proof that they are stopped.
-func (u *units) unproven() bool {
-	cfg := u.cfg.Load()
+// MayRun reports whether the duty has units, and no proof that they are stopped.
+func (u *Units) MayRun() bool {
+	cfg := u.settings()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.mayRun && (len(cfg.Units) > 0 || u.Started.Has(u.name))
+	return u.mayRun && (len(cfg.Units) > 0 || u.host.Started.Has(u.name))
 }
 
 // isStuck reports whether the latest stop has failed.
-func (u *units) isStuck() bool {
+func (u *Units) isStuck() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.stuck != nil

@@ -1,4 +1,4 @@
-package duty
+package cloudduty
 
 import (
 	"cmp"
@@ -35,9 +35,14 @@ type resource struct {
 
 func (r *resource) isCloud() bool { return r.address.IsValid() }
 
-// resources are those of one duty.
-type resources struct {
-	ctx   context.Context // of the calls; set before the driver runs
+// Resources are the resources of one duty. A duty without cloud and verify has none.
+type Resources struct {
+	clouds *Clouds
+	name   string
+	duty   Duty
+	driver Driver
+
+	ctx   context.Context // of the calls; see Begin
 	calls sync.WaitGroup
 
 	mu  sync.Mutex   // guards what follows, and each resource
@@ -47,8 +52,15 @@ type resources struct {
 	undelivered bool
 }
 
+// Begin lets [Resources.Follow] run programs until ctx is done. Call it before the driver runs, and
+// call wait after the driver has ended.
+func (rs *Resources) Begin(ctx context.Context) (wait func()) {
+	rs.ctx = ctx
+	return rs.calls.Wait
+}
+
 // configure keeps the resources that a configuration still has, and adds its new ones.
-func (rs *resources) configure(cfg *config.Duty) {
+func (rs *Resources) configure(cfg *config.Duty) {
 	var addresses []netip.Addr
 	if len(cfg.Verify) > 0 {
 		addresses = append(addresses, netip.Addr{})
@@ -92,44 +104,44 @@ func (r *resource) release() {
 	r.waiting = nil
 }
 
-// Follow is part of [failover.DutyShell].
-func (x *Duty) Follow(at cloud.Situation) (next time.Time) {
-	rs := &x.resources
+// Follow makes the resources follow the duty. It returns when to call it again; zero: only after the
+// next step of the duty.
+func (rs *Resources) Follow(at cloud.Situation) (next time.Time) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if cfg := x.cfg.Load(); cfg != rs.of {
+	if cfg := rs.duty.Settings(); cfg != rs.of {
 		rs.configure(cfg)
 	}
 	if len(rs.all) == 0 {
 		return next
 	}
-	at.Unheard = at.Unheard || at.Active && !rs.of.Exclusive && x.lacksRecords()
+	at.Unheard = at.Unheard || at.Active && !rs.of.Exclusive && rs.lacksRecords()
 	for _, r := range rs.all {
 		before := r.state
 		if result := r.result; result != nil {
 			r.end()
-			x.resume(r, result)
-			x.step(r, at, result)
+			rs.resume(r, result)
+			rs.step(r, at, result)
 		}
 		for _, ev := range r.events {
-			x.step(r, at, ev)
+			rs.step(r, at, ev)
 		}
 		r.events = nil
-		x.step(r, at, nil)
-		x.logResource(r, before)
+		rs.step(r, at, nil)
+		rs.logResource(r, before)
 		if r.state.Gone != before.Gone || r.state.Failed != before.Failed {
-			x.Look.Set()
+			rs.clouds.Look.Set()
 		}
 		if r.isCloud() && before.IsDelivered() && r.state.Gone.Count > 0 && !rs.undelivered {
 			rs.undelivered = true
-			x.Journal.Add(journal.Entry{Event: journal.Diverted, Alias: x.name, Error: r.state.Gone.Detail})
+			rs.clouds.Journal.Add(journal.Entry{Event: journal.Diverted, Alias: rs.name, Error: r.state.Gone.Detail})
 		}
-		x.noteDecline(r)
+		rs.noteDecline(r)
 		if running := r.state.Running; running != cloud.Where && running != cloud.Ready {
 			r.release()
 		}
 		if (before.Unready == "") != (r.state.Unready == "") {
-			x.driver.Wake() // to publish it
+			rs.driver.Wake() // to publish it
 		}
 		if due := r.state.Due; due.After(time.Now()) && (next.IsZero() || due.Before(next)) {
 			next = due
@@ -137,35 +149,35 @@ func (x *Duty) Follow(at cloud.Situation) (next time.Time) {
 	}
 	if rs.undelivered = rs.undelivered && at.Active; rs.undelivered && rs.isDelivered() {
 		rs.undelivered = false
-		x.Journal.Add(journal.Entry{Event: journal.Delivered, Alias: x.name})
+		rs.clouds.Journal.Add(journal.Entry{Event: journal.Delivered, Alias: rs.name})
 	}
 	return next
 }
 
 // noteDecline writes to the journal the first error of a cloud that has to move an address here.
-func (x *Duty) noteDecline(r *resource) {
+func (rs *Resources) noteDecline(r *resource) {
 	why := cmp.Or(r.state.Failed.Detail, r.state.Blind.Detail)
 	switch {
 	case !r.isCloud() || !r.state.Active || r.state.IsDelivered():
 		r.isDeclined = false
-	case why != "" && !r.isDeclined && x.resources.undelivered:
+	case why != "" && !r.isDeclined && rs.undelivered:
 		r.isDeclined = true
-		x.Journal.Add(journal.Entry{Event: journal.Declined, Alias: x.name, Error: why})
+		rs.clouds.Journal.Add(journal.Entry{Event: journal.Declined, Alias: rs.name, Error: why})
 	}
 }
 
 // noteFailedVerify writes to the journal the first failure of a series. The others would push the past out of it.
-func (x *Duty) noteFailedVerify(r *resource) {
+func (rs *Resources) noteFailedVerify(r *resource) {
 	if failures := r.state.Gone; !failures.Since.Equal(r.notedFailures) {
 		r.notedFailures = failures.Since
-		x.Journal.Add(journal.Entry{Event: journal.VerifyFailed, Alias: x.name, Error: failures.Detail})
+		rs.clouds.Journal.Add(journal.Entry{Event: journal.VerifyFailed, Alias: rs.name, Error: failures.Detail})
 	}
 }
 
 // lacksRecords reports whether a host of an earlier run has not shown up. It may be a candidate.
-func (x *Duty) lacksRecords() bool {
-	view := x.Catalog.View()
-	for host := range x.Gossip.Hosts() {
+func (rs *Resources) lacksRecords() bool {
+	view := rs.clouds.Catalog.View()
+	for host := range rs.clouds.Hosts() {
 		if m, _ := view.Member(host); m.Set == nil {
 			return true
 		}
@@ -174,41 +186,41 @@ func (x *Duty) lacksRecords() bool {
 }
 
 // resume completes a move that a restart of the daemon has interrupted.
-func (x *Duty) resume(r *resource, result cloud.Event) {
+func (rs *Resources) resume(r *resource, result cloud.Event) {
 	read, is := result.(cloud.Read)
 	if !is || !r.isCloud() || !r.state.Inherited {
 		return
 	}
-	for _, e := range slices.Backward(x.Journal.Entries(x.name)) {
-		if e.Alias != x.name || e.Event != journal.Active && e.Event != journal.Delivered {
+	for _, e := range slices.Backward(rs.clouds.Journal.Entries(rs.name)) {
+		if e.Alias != rs.name || e.Event != journal.Active && e.Event != journal.Delivered {
 			continue
 		}
-		if x.resources.undelivered = e.Undelivered; e.Undelivered && read.Place != cloud.Here {
+		if rs.undelivered = e.Undelivered; e.Undelivered && read.Place != cloud.Here {
 			r.events = append(r.events, cloud.Claim{})
 		}
 		return
 	}
 }
 
-func (x *Duty) step(r *resource, at cloud.Situation, ev cloud.Event) {
+func (rs *Resources) step(r *resource, at cloud.Situation, ev cloud.Event) {
 	var effects []cloud.Do
-	r.state, effects = cloud.Step(x.resourceRule(r), r.state, time.Now(), at, ev)
+	r.state, effects = cloud.Step(rs.resourceRule(r), r.state, time.Now(), at, ev)
 	if read, is := ev.(cloud.Read); is && !r.isCloud() && read.Place == cloud.Here {
-		x.driver.Verified()
+		rs.driver.Verified()
 	}
 	for _, do := range effects {
 		switch do {
 		case cloud.Cancel:
 			r.end()
 		case cloud.Repair:
-			x.Log.Warn("verify failed; running on-activate again", "alias", x.name, "error", r.state.Gone.Detail, "problem", problem.VerifyFails.Code)
-			x.noteFailedVerify(r)
-			x.driver.Reassert()
+			rs.clouds.Log.Warn("verify failed; running on-activate again", "alias", rs.name, "error", r.state.Gone.Detail, "problem", problem.VerifyFails.Code)
+			rs.noteFailedVerify(r)
+			rs.driver.Reassert()
 		case cloud.HandOver:
-			x.noteFailure(cause.TakeoverFailed.With(r.state.Failed.Detail))
-			x.driver.Undelivered()
+			rs.duty.NoteFailure(cause.TakeoverFailed.With(r.state.Failed.Detail))
+			rs.driver.Undelivered()
 		default:
-			x.begin(r, do)
+			rs.beginCall(r, do)
 		}
 	}
 }
@@ -216,36 +228,35 @@ func (x *Duty) step(r *resource, at cloud.Situation, ev cloud.Event) {
 // maxSpread is by how much the times between two tests differ.
 const maxSpread = time.Minute
 
-func (x *Duty) resourceRule(r *resource) cloud.Rule {
-	cfg := x.resources.of
+func (rs *Resources) resourceRule(r *resource) cloud.Rule {
+	cfg := rs.of
 	if !r.isCloud() { // the next reading comes up to 10 s later, and a hook's failure is retried
 		handsOver := cfg.HookStyle == config.StyleService || len(cfg.Units) > 0
 		return cloud.Rule{ByHook: true, HandsOver: handsOver, Takeover: cfg.TakeoverAfter + cfg.ActivateTimeout + 20*time.Second}
 	}
 	h := fnv.New64a()
-	h.Write(append(x.Self.AsSlice(), r.address.AsSlice()...))
+	h.Write(append(rs.clouds.Self.AsSlice(), r.address.AsSlice()...))
 	return cloud.Rule{Takeover: cfg.TakeoverAfter + cloud.TakeLimit, Spread: time.Duration(h.Sum64() % uint64(maxSpread))}
 }
 
-// begin begins a call. Its result wakes the driver.
-func (x *Duty) begin(r *resource, do cloud.Do) {
-	rs := &x.resources
+// beginCall begins a call. Its result wakes the driver.
+func (rs *Resources) beginCall(r *resource, do cloud.Do) {
 	ctx, cancel := context.WithCancel(rs.ctx)
 	r.cancel = cancel
 	cfg := rs.of
 	rs.calls.Go(func() {
-		result := x.call(ctx, cfg, r.address, do)
+		result := rs.call(ctx, cfg, r.address, do)
 		rs.mu.Lock()
 		defer rs.mu.Unlock()
 		if ctx.Err() == nil {
 			r.result = result
-			x.driver.Wake()
+			rs.driver.Wake()
 		}
 	})
 }
 
-// claim makes the cloud move the addresses here. With activation, the journal waits for that.
-func (rs *resources) claim(activation bool) {
+// Claim makes the cloud move the addresses here. With activation, the journal waits for that.
+func (rs *Resources) Claim(activation bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for _, r := range rs.all {
@@ -255,12 +266,12 @@ func (rs *resources) claim(activation bool) {
 }
 
 // isDelivered reports whether the cloud delivers all addresses here. The caller holds mu.
-func (rs *resources) isDelivered() bool {
+func (rs *Resources) isDelivered() bool {
 	return !slices.ContainsFunc(rs.all, func(r *resource) bool { return r.isCloud() && !r.state.IsDelivered() })
 }
 
-// doubts reports whether a take would fail on this standby, and whether the cloud cannot be asked.
-func (rs *resources) doubts() (unready, blind bool) {
+// Doubts reports whether a take would fail on this standby, and whether the cloud cannot be asked.
+func (rs *Resources) Doubts() (unready, blind bool) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for _, r := range rs.all {

@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const (
 // orphans are the started units of an alias that has no duty any more. It has no lease either, so a
 // watchdog that is armed for them starves until they are stopped.
 type orphans struct {
-	*shared
+	host    *Host
 	alias   string
 	after   <-chan struct{}              // the end of a start of the duty; nil: none runs
 	stuck   atomic.Pointer[problem.Unit] // the unit whose stop has failed
@@ -31,9 +31,9 @@ type orphans struct {
 }
 
 // stopOrphans begins to stop the units of an alias without a duty, if any may run.
-func (d *Duties) stopOrphans(alias string, after <-chan struct{}) {
-	if after != nil || d.Started.Has(alias) {
-		d.orphans.Add(alias, &orphans{shared: &d.shared, alias: alias, after: after})
+func (h *Host) stopOrphans(alias string, after <-chan struct{}) {
+	if after != nil || h.Started.Has(alias) {
+		h.orphans.Add(alias, &orphans{host: h, alias: alias, after: after})
 	}
 }
 
@@ -46,14 +46,14 @@ func (o *orphans) Run(ctx context.Context) error {
 			return nil
 		}
 	}
-	names := o.Started.Of(o.alias).Names
-	o.Log.Warn("stopping units that the file no longer has", "alias", o.alias, "units", names)
-	disks := unitDisks{o.shared, o.alias, o.Started.Of(o.alias).Listed}
-	o.closeGates(o.alias, names)
+	names := o.host.Started.Of(o.alias).Names
+	o.host.Log.Warn("stopping units that the file no longer has", "alias", o.alias, "units", names)
+	disks := o.host.disksOf(o.alias, o.host.Started.Of(o.alias).Listed)
+	o.host.closeGates(o.alias, names)
 	for _, name := range slices.Backward(names) {
 		for err := disks.stop(ctx, name); err != nil; err = disks.stop(ctx, name) {
 			if ctx.Err() == nil && o.stuck.Swap(&problem.Unit{Alias: o.alias, Unit: name, Name: shell.Word(name), Detail: err.Error()}) == nil {
-				o.Log.Error("a unit did not stop", "alias", o.alias, "unit", name, "error", err, "problem", problem.UnitStopFails.Code)
+				o.host.Log.Error("a unit did not stop", "alias", o.alias, "unit", name, "error", err, "problem", problem.UnitStopFails.Code)
 			}
 			select {
 			case <-ctx.Done():
@@ -63,29 +63,29 @@ func (o *orphans) Run(ctx context.Context) error {
 		}
 		o.stuck.Store(nil)
 	}
-	o.noteStopped(ctx, o.alias)
+	o.host.noteStopped(ctx, o.alias)
 	o.stopped.Store(true)
 	return nil
 }
 
 func (o *orphans) problems() []problem.Problem {
 	if unit := o.stuck.Load(); unit != nil {
-		return append(o.fence.resetComing(o.alias), problem.UnitStopFails.With(*unit))
+		return append(o.host.fence.resetComing(o.alias), problem.UnitStopFails.With(*unit))
 	}
-	return o.fence.resetComing(o.alias)
+	return o.host.fence.resetComing(o.alias)
 }
 
 // noteStopped ends the fence of an alias whose units are all stopped, and then forgets them.
-func (d *shared) noteStopped(ctx context.Context, alias string) {
-	d.fence.release(ctx, alias)
-	d.Started.Remove(alias)
+func (h *Host) noteStopped(ctx context.Context, alias string) {
+	h.fence.release(ctx, alias)
+	h.Started.Remove(alias)
 }
 
 // AwaitStops retries failed stops of units before the daemon ends. A mount can be busy
 // for a moment, and that must not reset the host. It reports whether one of them has worked.
-func (d *Duties) AwaitStops() (worked bool) {
-	fence, _ := d.fence.wait()
-	for until := time.Now().Add(max(stopPatience, fence)); d.triesToStop(); worked = true {
+func (h *Host) AwaitStops() (worked bool) {
+	fence, _ := h.fence.wait()
+	for until := time.Now().Add(max(stopPatience, fence)); h.triesToStop(); worked = true {
 		if !time.Now().Before(until) {
 			return false
 		}
@@ -94,14 +94,14 @@ func (d *Duties) AwaitStops() (worked bool) {
 	return worked
 }
 
-func (d *Duties) triesToStop() bool {
-	for _, o := range d.orphans.List() {
+func (h *Host) triesToStop() bool {
+	for _, o := range h.orphans.List() {
 		if !o.stopped.Load() {
 			return true
 		}
 	}
-	for _, x := range d.single.List() {
-		if x.units.isStuck() {
+	for _, u := range h.byAlias.List() {
+		if u.isStuck() {
 			return true
 		}
 	}

@@ -1,4 +1,4 @@
-package duty
+package cloudduty
 
 import (
 	"cmp"
@@ -35,21 +35,17 @@ const (
 	testPatience = 6 * time.Second
 )
 
-// asksNeighbours reports whether the answers of other machines for the virtual IPs mean something.
-// A cloud answers for every address.
-func asksNeighbours(cfg *config.Duty) bool { return !cfg.IgnoreNeighbours && !cfg.Cloud.IsSet() }
-
 // call carries out a call of package cloud, and returns its result.
-func (x *Duty) call(ctx context.Context, cfg *config.Duty, address netip.Addr, do cloud.Do) cloud.Event {
-	env := x.Config().Environment()
+func (rs *Resources) call(ctx context.Context, cfg *config.Duty, address netip.Addr, do cloud.Do) cloud.Event {
+	env := rs.clouds.Config().Environment()
 	if !address.IsValid() {
-		return x.run(ctx, x.Config().HookTimeoutOf(cfg), cfg.Verify, func(ctx context.Context, command []string) (string, error) {
+		return rs.run(ctx, rs.clouds.Config().HookTimeoutOf(cfg), cfg.Verify, func(ctx context.Context, command []string) (string, error) {
 			return check.Output(ctx, command, append(env, cloud.VerifyVariable+"=1"))
 		}).AsVerify(cfg.VerifySees)
 	}
 	verb := func(limit time.Duration) cloud.Exit {
 		command := slices.Concat(cfg.Cloud.Command, []string{do.String(), address.String()})
-		return x.run(ctx, limit, command, func(ctx context.Context, command []string) (string, error) {
+		return rs.run(ctx, limit, command, func(ctx context.Context, command []string) (string, error) {
 			return hook.Output(ctx, env, command)
 		})
 	}
@@ -57,26 +53,26 @@ func (x *Duty) call(ctx context.Context, cfg *config.Duty, address netip.Addr, d
 	case cloud.Where:
 		return verb(cloud.WhereLimit).AsWhere()
 	case cloud.Take:
-		x.Log.Info("asking the cloud for the address", "alias", x.name, "address", address)
+		rs.clouds.Log.Info("asking the cloud for the address", "alias", rs.name, "address", address)
 		return verb(cloud.TakeLimit).AsTake()
 	case cloud.Ready:
 		select {
-		case x.tests <- struct{}{}:
-			defer func() { <-x.tests }()
+		case rs.clouds.tests <- struct{}{}:
+			defer func() { <-rs.clouds.tests }()
 			return verb(cloud.ReadyLimit).AsReady()
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	return cloud.Polled{Ready: x.poll(ctx)}
+	return cloud.Polled{Ready: rs.poll(ctx)}
 }
 
 // run runs a command with a time limit.
-func (x *Duty) run(ctx context.Context, limit time.Duration, command []string, program Program) cloud.Exit {
+func (rs *Resources) run(ctx context.Context, limit time.Duration, command []string, program Program) cloud.Exit {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errors.New("no result after "+limit.String()))
 	defer cancel()
-	if x.Program != nil {
-		program = x.Program
+	if rs.clouds.Program != nil {
+		program = rs.clouds.Program
 	}
 	output, err := program(ctx, command)
 	e := cloud.Exit{Output: terminal.Printable(strings.ToValidUTF8(output, ""))}
@@ -92,15 +88,15 @@ func (x *Duty) run(ctx context.Context, limit time.Duration, command []string, p
 }
 
 // poll reports whether a standby proves that it could take the addresses.
-func (x *Duty) poll(ctx context.Context) bool {
+func (rs *Resources) poll(ctx context.Context) bool {
 	var ready atomic.Bool
 	var asking sync.WaitGroup
-	standbys := roster.ServiceOf(x.Catalog.View(), x.name, nil).Select(func(c roster.Candidate) bool {
+	standbys := roster.ServiceOf(rs.clouds.Catalog.View(), rs.name, nil).Select(func(c roster.Candidate) bool {
 		return !c.Own && c.IsAlive() && c.Readiness == roster.Ready
 	})
-	for _, c := range standbys[:min(len(standbys), x.Nearest)] {
+	for _, c := range standbys[:min(len(standbys), rs.clouds.Nearest)] {
 		asking.Go(func() {
-			if r := x.AskCloud(ctx, c.Address, CloudArgs{Alias: x.name, Test: true}); r != nil && r.Doubt == "" {
+			if r := rs.clouds.AskCloud(ctx, c.Address, CloudArgs{Alias: rs.name, Test: true}); r != nil && r.Doubt == "" {
 				ready.Store(true)
 			}
 		})
@@ -126,26 +122,25 @@ type CloudReport struct {
 }
 
 // AskCloud returns the report of a host. It is nil if the alias has no cloud there, or if it does not respond.
-func (d *shared) AskCloud(ctx context.Context, host netip.Addr, args CloudArgs) *CloudReport {
+func (c *Clouds) AskCloud(ctx context.Context, host netip.Addr, args CloudArgs) *CloudReport {
 	ctx, cancel := context.WithTimeout(ctx, testPatience+2*time.Second)
 	defer cancel()
-	report, err := cloudRequest.Ask(ctx, d.Peers, host, args)
+	report, err := cloudRequest.Ask(ctx, c.Peers, host, args)
 	if err != nil {
 		return nil
 	}
 	return report
 }
 
-func (d *Duties) handleCloud(ctx context.Context, _ netip.Addr, args CloudArgs) *CloudReport {
-	x := d.single.Get(args.Alias)
-	if x == nil || !x.cfg.Load().Cloud.IsSet() {
+func (c *Clouds) handleCloud(ctx context.Context, _ netip.Addr, args CloudArgs) *CloudReport {
+	rs := c.byAlias.Get(args.Alias)
+	if rs == nil || !rs.duty.Settings().Cloud.IsSet() {
 		return nil
 	}
 	var report CloudReport
-	if args.Test && !x.testCloud(ctx) {
+	if args.Test && !rs.testCloud(ctx) {
 		report.Doubt = "the cloud has not responded within " + testPatience.String()
 	}
-	rs := &x.resources
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for _, r := range rs.all {
@@ -159,41 +154,41 @@ func (d *Duties) handleCloud(ctx context.Context, _ netip.Addr, args CloudArgs) 
 }
 
 // IsDelivered reports whether the cloud of an alias, if it has one, delivers all addresses to this host.
-func (d *Duties) IsDelivered(alias string) bool {
-	x := d.single.Get(alias)
-	if x == nil {
+func (c *Clouds) IsDelivered(alias string) bool {
+	rs := c.byAlias.Get(alias)
+	if rs == nil {
 		return false
 	}
-	x.resources.mu.Lock()
-	defer x.resources.mu.Unlock()
-	return x.resources.isDelivered()
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return rs.isDelivered()
 }
 
 // TestClouds asks the clouds of all aliases now, and waits for the results for testPatience at most.
-func (d *Duties) TestClouds(ctx context.Context) {
+func (c *Clouds) TestClouds(ctx context.Context) {
 	var testing sync.WaitGroup
-	for _, x := range d.single.List() {
-		if x.cfg.Load().Cloud.IsSet() {
-			testing.Go(func() { x.testCloud(ctx) })
+	for _, rs := range c.byAlias.List() {
+		if rs.duty.Settings().Cloud.IsSet() {
+			testing.Go(func() { rs.testCloud(ctx) })
 		}
 	}
 	testing.Wait()
 }
 
 // testCloud asks the cloud now, and reports whether that has ended in time.
-func (x *Duty) testCloud(ctx context.Context) bool {
+func (rs *Resources) testCloud(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, testPatience)
 	defer cancel()
 	var all []chan struct{}
-	x.resources.mu.Lock()
-	for _, r := range x.resources.all {
+	rs.mu.Lock()
+	for _, r := range rs.all {
 		if r.isCloud() {
 			done := make(chan struct{})
 			all, r.waiting, r.events = append(all, done), append(r.waiting, done), append(r.events, cloud.Look{})
 		}
 	}
-	x.resources.mu.Unlock()
-	x.driver.Wake()
+	rs.mu.Unlock()
+	rs.driver.Wake()
 	for _, done := range all {
 		select {
 		case <-done:
@@ -205,12 +200,12 @@ func (x *Duty) testCloud(ctx context.Context) bool {
 }
 
 // logResource logs what has changed about a resource.
-func (x *Duty) logResource(r *resource, before cloud.State) {
+func (rs *Resources) logResource(r *resource, before cloud.State) {
 	s := r.state
 	if s == before {
 		return
 	}
-	log := x.Log.With("alias", x.name)
+	log := rs.clouds.Log.With("alias", rs.name)
 	if r.isCloud() {
 		log = log.With("address", r.address)
 	}
@@ -247,7 +242,7 @@ func (x *Duty) logResource(r *resource, before cloud.State) {
 
 // undeliveredProblem returns that the cloud does not deliver an address. Nobody has to wait for a move
 // that has failed. The caller holds mu.
-func (rs *resources) undeliveredProblem(address problem.CloudAddress, s cloud.State) problem.Problem {
+func (rs *Resources) undeliveredProblem(address problem.CloudAddress, s cloud.State) problem.Problem {
 	p := problem.Undelivered.With(address)
 	if s.Failed.Count > 0 {
 		p.After = 0
@@ -258,8 +253,9 @@ func (rs *resources) undeliveredProblem(address problem.CloudAddress, s cloud.St
 	return p
 }
 
-// problems returns what is wrong with the resources of an alias.
-func (rs *resources) problems(alias string) (all []problem.Problem) {
+// Problems returns what is wrong with the resources.
+func (rs *Resources) Problems() (all []problem.Problem) {
+	alias := rs.name
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	of := func(s cloud.Series) problem.AliasDetail {

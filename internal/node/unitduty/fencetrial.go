@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"context"
@@ -35,14 +35,14 @@ type Tested struct {
 }
 
 // WatchdogToTest returns the watchdog, or why it cannot be tested.
-func (d *Duties) WatchdogToTest() (Tested, error) {
-	if !d.Config().HasFence() {
+func (h *Host) WatchdogToTest() (Tested, error) {
+	if !h.Config().HasFence() {
 		return Tested{}, errors.New("no service of this host has fence: watchdog")
 	}
-	if err := d.Machine.MayReset(); err != nil {
+	if err := h.Machine.MayReset(); err != nil {
 		return Tested{}, fmt.Errorf("%w, and a test would reset the whole machine", err)
 	}
-	f := d.fence
+	f := h.fence
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return Tested{f.path, f.status.Timeout}, f.unusable
@@ -50,33 +50,33 @@ func (d *Duties) WatchdogToTest() (Tested, error) {
 
 // TestWatchdog arms the watchdog, calls armed, and does not feed it. It returns only if the host is not
 // reset, and has then disarmed the watchdog. fails reports that the watchdog has had its time.
-func (d *Duties) TestWatchdog(ctx context.Context, armed func(Tested)) (fails bool, err error) {
-	f, tests := d.fence, d.State.WatchdogTests()
+func (h *Host) TestWatchdog(ctx context.Context, armed func(Tested)) (fails bool, err error) {
+	f, tests := h.fence, h.State.WatchdogTests()
 	f.mu.Lock()
 	device := Tested{f.path, f.status.Timeout}
-	test := state.WatchdogTest{Device: f.path, Identity: f.status.Identity, At: time.Now(), Boot: d.Boot}
+	test := state.WatchdogTest{Device: f.path, Identity: f.status.Identity, At: time.Now(), Boot: h.Boot}
 	f.mu.Unlock()
 	expect := func(outcome state.Outcome) {
 		test.Outcome = outcome
-		d.State.SetWatchdogTests(state.WatchdogTests{Last: tests.Last, Running: test})
+		h.State.SetWatchdogTests(state.WatchdogTests{Last: tests.Last, Running: test})
 	}
 	defer func() {
 		err = errors.Join(err, f.endTrial(ctx))
-		d.State.SetWatchdogTests(tests)
-		if unstored := d.State.Flush(trialPatience); unstored != nil && fails {
+		h.State.SetWatchdogTests(tests)
+		if unstored := h.State.Flush(trialPatience); unstored != nil && fails {
 			err = errors.Join(err, fmt.Errorf("the result is not stored, so doctor can be wrong after the next boot: %w", unstored))
 		}
 	}()
 
 	expect(state.Early)
-	if err := d.State.Flush(trialPatience); err != nil {
+	if err := h.State.Flush(trialPatience); err != nil {
 		return false, fmt.Errorf("its result could not be stored: %w", err)
 	}
 	if err := f.beginTrial(ctx, device); err != nil {
 		return false, err
 	}
 	onTime, overdue := time.After(device.Timeout*3/4), time.After(lease.Overdue(device.Timeout))
-	d.Log.Info("fence: a test lets the watchdog reset this host", "device", device.Device, "timeout", device.Timeout)
+	h.Log.Info("fence: a test lets the watchdog reset this host", "device", device.Device, "timeout", device.Timeout)
 	armed(device)
 	for {
 		select {
@@ -85,7 +85,7 @@ func (d *Duties) TestWatchdog(ctx context.Context, armed func(Tested)) (fails bo
 		case <-overdue:
 			test.Outcome = state.Silent
 			tests.Last = test
-			d.State.SetWatchdogTests(tests) // now, because it may still fire, and that is too late
+			h.State.SetWatchdogTests(tests) // now, because it may still fire, and that is too late
 			return true, nil
 		case <-ctx.Done():
 			return false, context.Cause(ctx)
@@ -151,30 +151,30 @@ func (f *fence) endTrial(ctx context.Context) error {
 
 // inheritTrial ends a test that the last daemon has left. It returns the device that may still be armed
 // for it, or "".
-func (d *Duties) inheritTrial() (armed string) {
-	tests := d.State.WatchdogTests()
+func (h *Host) inheritTrial() (armed string) {
+	tests := h.State.WatchdogTests()
 	test := tests.Running
 	switch {
 	case test.Device == "":
 		return ""
-	case test.Boot == d.Boot:
-		d.Log.Info("fence: the last daemon has ended during a test of the watchdog, which has no result", "device", test.Device)
+	case test.Boot == h.Boot:
+		h.Log.Info("fence: the last daemon has ended during a test of the watchdog, which has no result", "device", test.Device)
 		armed = test.Device
 	default:
-		d.Log.Info("fence: this host has booted after a test of its watchdog", "device", test.Device, "outcome", test.Outcome)
+		h.Log.Info("fence: this host has booted after a test of its watchdog", "device", test.Device, "outcome", test.Outcome)
 		tests.Last = test
 	}
-	d.State.SetWatchdogTests(state.WatchdogTests{Last: tests.Last})
+	h.State.SetWatchdogTests(state.WatchdogTests{Last: tests.Last})
 	return armed
 }
 
 // LastWatchdogTest returns the latest test of the present watchdog. If there was none, it has only the
 // device. That is "" on a host without a fence.
-func (d *Duties) LastWatchdogTest() state.WatchdogTest {
-	if !d.Config().HasFence() {
+func (h *Host) LastWatchdogTest() state.WatchdogTest {
+	if !h.Config().HasFence() {
 		return state.WatchdogTest{}
 	}
-	last, f := d.State.WatchdogTests().Last, d.fence
+	last, f := h.State.WatchdogTests().Last, h.fence
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if last.Device != f.path || last.Identity != f.status.Identity {
@@ -184,8 +184,8 @@ func (d *Duties) LastWatchdogTest() state.WatchdogTest {
 }
 
 // trialProblems returns a problem if the watchdog has failed its test.
-func (d *Duties) trialProblems() []problem.Problem {
-	test := d.LastWatchdogTest()
+func (h *Host) trialProblems() []problem.Problem {
+	test := h.LastWatchdogTest()
 	if test.Outcome != state.Silent {
 		return nil
 	}

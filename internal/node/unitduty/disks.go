@@ -1,14 +1,16 @@
-package duty
+package unitduty
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/disk"
 	"murakumo/internal/host/started"
@@ -37,13 +39,25 @@ const (
 
 // unitDisks starts and stops the units of an alias, with their proofs.
 type unitDisks struct {
-	*shared
+	Log     *slog.Logger
+	Config  func() *config.Config
+	Systemd Systemd
+	Disks   Disks
+	Started *started.List
+
 	alias string
 	// listed has the devices of the key. Each counts for the unit whose start has taken it, and for the first one.
 	listed []string
 }
 
-func (x *Duty) disks() unitDisks { return unitDisks{x.shared, x.name, x.cfg.Load().Devices} }
+func (h *Host) disksOf(alias string, listed []string) unitDisks {
+	return unitDisks{
+		Log: h.Log, Config: h.Config, Systemd: h.Systemd, Disks: h.Disks, Started: h.Started,
+		alias: alias, listed: listed,
+	}
+}
+
+func (u *Units) disks() unitDisks { return u.host.disksOf(u.name, u.settings().Devices) }
 
 // names returns the started units in their order, with the mounts that they have pulled in.
 func (d unitDisks) names() []string { return d.Started.Of(d.alias).Names }
@@ -324,32 +338,32 @@ func (d unitDisks) userOf(device string, names []string) string {
 	return ""
 }
 
-// keepsLease reports whether only the lease keeps other hosts from starting beside units that were started here.
-func (x *Duty) keepsLease() bool {
-	return x.cfg.Load().Exclusive && x.ownFence() == 0 && x.Started.Has(x.name)
+// KeepsLease reports whether only the lease keeps other hosts from starting beside units that were started here.
+func (u *Units) KeepsLease() bool {
+	return u.settings().Exclusive && u.Fence() == 0 && u.host.Started.Has(u.name)
 }
 
 // diskProblems returns a lease that is kept for a failed stop, and the listed devices that prove nothing.
-func (x *Duty) diskProblems() (all []problem.Problem) {
-	if x.units.isStuck() && x.keepsLease() && x.Leases.Holder(x.name) == x.Self {
-		all = append(all, problem.LeaseKept.With(problem.OfAlias{Alias: x.name}))
+func (u *Units) diskProblems() (all []problem.Problem) {
+	if u.isStuck() && u.KeepsLease() && u.host.Leases.Holder(u.name) == u.host.Self {
+		all = append(all, problem.LeaseKept.With(problem.OfAlias{Alias: u.name}))
 	}
-	x.units.mu.Lock()
-	runs := x.units.shouldRun && x.units.down == nil
-	if x.units.mountObstacle() != "" {
-		all = append(all, problem.DeviceOnStandby.With(x.units.foreignMount))
+	u.mu.Lock()
+	runs := u.shouldRun && u.down == nil
+	if u.mountObstacle() != "" {
+		all = append(all, problem.DeviceOnStandby.With(u.foreignMount))
 	}
-	x.units.mu.Unlock()
-	for _, device := range x.cfg.Load().Devices {
-		if runs && x.Disks.Number(device) == 0 {
-			all = append(all, problem.DeviceMissing.With(problem.Device{Alias: x.name, Device: device}))
+	u.mu.Unlock()
+	for _, device := range u.settings().Devices {
+		if runs && u.host.Disks.Number(device) == 0 {
+			all = append(all, problem.DeviceMissing.With(problem.Device{Alias: u.name, Device: device}))
 		}
 	}
 	return all
 }
 
 // watchDisks follows a look at the units. An active host notes their disks, and a standby looks for mounts of them.
-func (u *units) watchDisks(ctx context.Context) {
+func (u *Units) watchDisks(ctx context.Context) {
 	mounted := u.mountOnStandby()
 	u.mu.Lock()
 	isNews := mounted != u.foreignMount
@@ -358,15 +372,15 @@ func (u *units) watchDisks(ctx context.Context) {
 	}
 	u.mu.Unlock()
 	if isNews {
-		u.findPulledIn(ctx, u.cfg.Load().Units)
+		u.findPulledIn(ctx, u.settings().Units)
 		mounted = u.mountOnStandby()
 		defer u.driver.Wake()
-		defer u.Look.Set()
+		defer u.host.Look.Set()
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.foreignMount = mounted
-	if !u.shouldRun || !u.isSeenAtRest() || !slices.Equal(u.pulledInBy, u.cfg.Load().Units) {
+	if !u.shouldRun || !u.isSeenAtRest() || !slices.Equal(u.pulledInBy, u.settings().Units) {
 		return
 	}
 	var running []string
@@ -379,7 +393,7 @@ func (u *units) watchDisks(ctx context.Context) {
 }
 
 // mountOnStandby returns a mount of a device of the alias, if this host is a standby. It opens no device.
-func (u *units) mountOnStandby() (none problem.MountedDevice) {
+func (u *Units) mountOnStandby() (none problem.MountedDevice) {
 	u.mu.Lock()
 	own, isStandby := u.own, !u.mayRun && u.isSeenAtRest() && u.strayObstacle() == "" && !u.isOpenByHand()
 	u.mu.Unlock()
@@ -399,8 +413,8 @@ func (u *units) mountOnStandby() (none problem.MountedDevice) {
 }
 
 // mountObstacle returns which mount keeps this host from taking over, or "". The caller holds mu.
-func (u *units) mountObstacle() string {
-	if u.foreignMount.Device == "" || u.mayRun || len(u.cfg.Load().Units) == 0 {
+func (u *Units) mountObstacle() string {
+	if u.foreignMount.Device == "" || u.mayRun || len(u.settings().Units) == 0 {
 		return ""
 	}
 	return u.foreignMount.Device + " is mounted at " + u.foreignMount.Place + " on this standby"

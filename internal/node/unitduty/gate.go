@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"cmp"
@@ -148,7 +148,7 @@ func fullNames(units []string) (all []string) {
 // findPulledInEvery is the time between two searches for mounts that the units pull in. One costs a process for each unit.
 const findPulledInEvery = time.Minute
 
-// gating is the state of this file. units.mu guards it.
+// gating is the state of this file. Units.mu guards it.
 type gating struct {
 	// own belongs to the units in pulledInBy, as it was found at foundAt by the file foundFor. pulledIn has its gates.
 	own        belongings
@@ -162,8 +162,8 @@ type gating struct {
 }
 
 // findPulledIn finds the disks that the file does not list. systemd would mount them before it looks at the gate of a listed unit.
-func (u *units) findPulledIn(ctx context.Context, names []string) {
-	file, disks := u.Config(), u.disks()
+func (u *Units) findPulledIn(ctx context.Context, names []string) {
+	file, disks := u.host.Config(), u.disks()
 	u.mu.Lock()
 	isRecent := file == u.foundFor && slices.Equal(names, u.pulledInBy) && time.Since(u.foundAt) < findPulledInEvery
 	u.mu.Unlock()
@@ -189,9 +189,9 @@ func (u *units) findPulledIn(ctx context.Context, names []string) {
 }
 
 // gatedMounts returns the pulled-in mounts that have a gate of this alias. The caller holds mu.
-func (u *units) gatedMounts() (names []string) {
+func (u *Units) gatedMounts() (names []string) {
 	for _, e := range u.pulledIn {
-		if u.gatekeeper.has(e) {
+		if u.host.gatekeeper.has(e) {
 			names = append(names, e.Unit)
 		}
 	}
@@ -200,21 +200,21 @@ func (u *units) gatedMounts() (names []string) {
 
 // keepGates follows a look at the units. An active host opens its gates before it installs them, so that
 // neither an upgrade nor a longer list disturbs it.
-func (u *units) keepGates() {
+func (u *Units) keepGates() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	names := fullNames(u.cfg.Load().Units)
+	names := fullNames(u.settings().Units)
 	var err error
 	switch {
 	case u.shouldRun:
-		err = u.Gates.Open(names)
+		err = u.host.Gates.Open(names)
 	case !u.mayRun:
-		err = u.Gates.Close(names)
+		err = u.host.Gates.Close(names)
 	}
 	if seen := u.present(); len(seen) == len(names) && slices.Equal(fullNames(u.pulledInBy), names) && err == nil {
-		u.gatekeeper.see(u.name, seen, u.pulledIn)
+		u.host.gatekeeper.see(u.name, seen, u.pulledIn)
 	}
-	err = cmp.Or(err, u.gatekeeper.failure())
+	err = cmp.Or(err, u.host.gatekeeper.failure())
 	if err == nil && slices.ContainsFunc(u.present(), func(unit systemd.Unit) bool { return unit.LacksGate }) {
 		err = errNotLoaded
 	}
@@ -224,7 +224,7 @@ func (u *units) keepGates() {
 var errNotLoaded = errors.New("systemd has not loaded the files of " + gate.Generator)
 
 // noteUngated notes what is wrong with the gates. The caller holds mu.
-func (u *units) noteUngated(err error) {
+func (u *Units) noteUngated(err error) {
 	if err == nil {
 		u.ungated = nil
 		return
@@ -236,20 +236,20 @@ func (u *units) noteUngated(err error) {
 }
 
 // closeGates keeps the units of an alias from starting. A stop begins with it, so that nobody starts a unit behind its back.
-func (d *shared) closeGates(alias string, names []string) {
-	if err := d.Gates.Close(fullNames(names)); err != nil {
-		d.Log.Error("could not close the gates of the units", "alias", alias, "error", err, "problem", problem.UnitsUngated.Code)
+func (h *Host) closeGates(alias string, names []string) {
+	if err := h.Gates.Close(fullNames(names)); err != nil {
+		h.Log.Error("could not close the gates of the units", "alias", alias, "error", err, "problem", problem.UnitsUngated.Code)
 	}
 }
 
 // isOpenByHand reports whether an operator has taken the units from the daemon.
-func (u *units) isOpenByHand() bool {
-	return slices.ContainsFunc(fullNames(u.cfg.Load().Units), u.Gates.IsOpenByHand)
+func (u *Units) isOpenByHand() bool {
+	return slices.ContainsFunc(fullNames(u.settings().Units), u.host.Gates.IsOpenByHand)
 }
 
 // gateProblems returns what is wrong with the gates, and a stray that does not stop. The caller holds mu.
-func (u *units) gateProblems() (all []problem.Problem) {
-	if u.ungated != nil && len(u.cfg.Load().Units) > 0 {
+func (u *Units) gateProblems() (all []problem.Problem) {
+	if u.ungated != nil && len(u.settings().Units) > 0 {
 		all = append(all, problem.UnitsUngated.With(*u.ungated))
 	}
 	if stray := u.stayingStray(); stray != nil {

@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 // This file stops strays: units that run on a standby in spite of their gate, as after mount(8).
 // A takeover never adopts one. Its cache of the disk is stale, and no fence has covered it.
 
-// strays is the state of this file. units.mu guards it.
+// strays is the state of this file. Units.mu guards it.
 type strays struct {
 	// endStrayStop ends the stop of strays that is under way, and strayStopEnded is closed after that; nil: none is.
 	endStrayStop   context.CancelFunc
@@ -28,7 +28,7 @@ func isStray(unit systemd.Unit) bool {
 }
 
 // seenStrays returns the strays of the latest look. The caller holds mu.
-func (u *units) seenStrays() []systemd.Unit {
+func (u *Units) seenStrays() []systemd.Unit {
 	if u.mayRun || !u.isSeenAtRest() || u.isOpenByHand() {
 		return nil
 	}
@@ -39,7 +39,7 @@ func (u *units) seenStrays() []systemd.Unit {
 }
 
 // stopStrays stops the strays of the latest look, the last one first.
-func (u *units) stopStrays(ctx context.Context) {
+func (u *Units) stopStrays(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan struct{})
@@ -52,10 +52,10 @@ func (u *units) stopStrays(ctx context.Context) {
 	var stubborn *problem.Unit
 	for _, unit := range slices.Backward(all) {
 		if last == nil {
-			u.Log.Warn("stopping a unit that runs on this standby", "alias", u.name, "unit", unit.Name, "problem", problem.UnitOnStandby.Code)
+			u.host.Log.Warn("stopping a unit that runs on this standby", "alias", u.name, "unit", unit.Name, "problem", problem.UnitOnStandby.Code)
 		}
 		u.raised.Raise(problem.UnitOnStandby.With(u.about(unit.Name, "", time.Time{})))
-		if err := u.Systemd.Stop(ctx, unit.Name); err != nil {
+		if err := u.host.Systemd.Stop(ctx, unit.Name); err != nil {
 			if ctx.Err() == nil {
 				stubborn = new(u.about(unit.Name, err.Error(), time.Time{}))
 			}
@@ -73,7 +73,7 @@ func (u *units) stopStrays(ctx context.Context) {
 }
 
 // takeOverStrays begins a start. It reports whether all units that run are strays, which the caller stops.
-func (u *units) takeOverStrays() bool {
+func (u *Units) takeOverStrays() bool {
 	u.mu.Lock()
 	end, ended := u.endStrayStop, u.strayStopEnded
 	wasStandby := u.wasStandby
@@ -86,15 +86,15 @@ func (u *units) takeOverStrays() bool {
 }
 
 // openGates lets the units start, after the strays are stopped.
-func (u *units) openGates(names []string) error {
+func (u *Units) openGates(names []string) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.wasStandby = false
-	return u.Gates.Open(fullNames(names))
+	return u.host.Gates.Open(fullNames(names))
 }
 
 // strayObstacle returns which stray keeps this host from taking over, or "". The caller holds mu.
-func (u *units) strayObstacle() string {
+func (u *Units) strayObstacle() string {
 	if stray := u.stayingStray(); stray != nil {
 		return "the unit " + stray.Unit + " runs on this standby, and does not stop"
 	}
@@ -102,11 +102,11 @@ func (u *units) strayObstacle() string {
 }
 
 // stayingStray returns the stray whose stop has failed, or nil. The caller holds mu.
-func (u *units) stayingStray() *problem.Unit {
+func (u *Units) stayingStray() *problem.Unit {
 	switch {
 	case !u.mayRun:
 		return u.stubborn
-	case !u.Started.Has(u.name): // a daemon that begins has found it
+	case !u.host.Started.Has(u.name): // a daemon that begins has found it
 		return u.stuck
 	}
 	return nil

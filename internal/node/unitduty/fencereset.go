@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"context"

@@ -1,15 +1,17 @@
-package duty
+package unitduty
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"murakumo/internal/cluster/exclusive"
 	"murakumo/internal/config"
 	"murakumo/internal/core/lease"
 	"murakumo/internal/core/problem"
@@ -42,7 +44,16 @@ var errForeignWatchdog = errors.New("another program has armed its watchdog, suc
 
 // fence feeds the watchdog while the aliases whose units may run have their leases.
 type fence struct {
-	*shared
+	Log          *slog.Logger
+	Config       func() *config.Config
+	Leases       *exclusive.Leases
+	Started      *started.List
+	Watchdog     func(path string) Watchdog
+	Machine      Machine
+	IsRestarting func() bool
+	Look         wake.Signal
+	wakeAll      func() // wakes the drivers of all duties
+
 	changed     wake.Signal
 	tendedUnits wake.Signal // wakes backUp
 
@@ -68,9 +79,11 @@ type fence struct {
 	tended   chan struct{}        // closed after the round that begins next
 }
 
-func newFence(s *shared) *fence {
+func newFence(o Options, wakeAll func()) *fence {
 	return &fence{
-		shared: s, changed: wake.New(), tendedUnits: wake.New(), guarded: map[string]bool{}, tended: make(chan struct{}),
+		Log: o.Log, Config: o.Config, Leases: o.Leases, Started: o.Started, Watchdog: o.Watchdog,
+		Machine: o.Machine, IsRestarting: o.IsRestarting, Look: o.Look, wakeAll: wakeAll,
+		changed: wake.New(), tendedUnits: wake.New(), guarded: map[string]bool{}, tended: make(chan struct{}),
 		unusable: errors.New("its watchdog has not been examined yet"),
 	}
 }
@@ -394,4 +407,12 @@ func (f *fence) resetComing(alias string) []problem.Problem {
 		return []problem.Problem{problem.ResetComing.With(problem.AliasDetail{Alias: alias, Since: since})}
 	}
 	return nil
+}
+
+// Fence returns how much longer than the lease other hosts have to wait for this host.
+func (u *Units) Fence() (wait time.Duration) {
+	if u.settings().Fence {
+		wait, _ = u.host.fence.wait()
+	}
+	return wait
 }

@@ -1,4 +1,4 @@
-package duty
+package sitewatch
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"murakumo/internal/cluster/arbiter"
@@ -32,15 +31,6 @@ const (
 	maxStandIns = 5
 )
 
-// siteWatch is what this run of the daemon knows about promotions in other sites.
-type siteWatch struct {
-	mu      sync.Mutex // guards all below
-	watch   disaster.Watch
-	awaited []netip.Addr // of the latest round
-	hosts   map[netip.Addr]state.RecoveryHost
-	view    *catalog.View // from which hosts are
-}
-
 type siteReport struct {
 	disaster.Report
 	Seating arbiter.Seating                   `json:"seating,omitzero"`
@@ -51,14 +41,14 @@ type siteReport struct {
 
 // recoveryHosts returns the hosts of the databases with disaster recovery, also those of which no table has
 // records now. The key in the file of one host counts for all. Callers hold the mutex, and must not change the result.
-func (s *shared) recoveryHosts() map[netip.Addr]state.RecoveryHost {
-	view := s.Catalog.View()
-	if view == s.sites.view {
-		return s.sites.hosts
+func (w *Watcher) recoveryHosts() map[netip.Addr]state.RecoveryHost {
+	view := w.Catalog.View()
+	if view == w.view {
+		return w.hosts
 	}
 	hosts, recovers := map[netip.Addr]state.RecoveryHost{}, map[string]bool{}
-	for host, h := range s.State.RecoveryHosts() {
-		if s.isOnlyRemembered(view, host) {
+	for host, h := range w.State.RecoveryHosts() {
+		if w.isOnlyRemembered(view, host) {
 			hosts[host] = h
 			for _, name := range h.Databases {
 				recovers[name] = true
@@ -82,79 +72,79 @@ func (s *shared) recoveryHosts() map[netip.Addr]state.RecoveryHost {
 			hosts[host] = state.RecoveryHost{Site: m.Set.Site(), Databases: slices.Compact(slices.Sorted(slices.Values(names)))}
 		}
 	}
-	s.State.NoteRecoveryHosts(hosts)
-	s.sites.hosts, s.sites.view = hosts, view
+	w.State.NoteRecoveryHosts(hosts)
+	w.hosts, w.view = hosts, view
 	return hosts
 }
 
 // isOnlyRemembered reports whether a host still belongs to the cluster, although the table has no records of it.
-func (s *shared) isOnlyRemembered(view *catalog.View, host netip.Addr) bool {
+func (w *Watcher) isOnlyRemembered(view *catalog.View, host netip.Addr) bool {
 	m, isMember := view.Member(host)
-	return m.Set == nil && m.Status != catalog.Removed && (isMember || !s.isForgotten(host))
+	return m.Set == nil && m.Status != catalog.Removed && (isMember || !w.isForgotten(host))
 }
 
 // learnRecoveryHosts adds the data hosts that only another host knows.
-func (s *shared) learnRecoveryHosts(told map[netip.Addr]state.RecoveryHost) {
-	s.sites.mu.Lock()
-	defer s.sites.mu.Unlock()
+func (w *Watcher) learnRecoveryHosts(told map[netip.Addr]state.RecoveryHost) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for host, h := range told {
-		if _, isKnown := s.recoveryHosts()[host]; !isKnown && catalog.ValidSite(h.Site) == nil && s.isOnlyRemembered(s.sites.view, host) {
-			hosts := maps.Clone(s.sites.hosts)
+		if _, isKnown := w.recoveryHosts()[host]; !isKnown && catalog.ValidSite(h.Site) == nil && w.isOnlyRemembered(w.view, host) {
+			hosts := maps.Clone(w.hosts)
 			hosts[host] = h
-			s.State.NoteRecoveryHosts(hosts)
-			s.sites.view = nil
+			w.State.NoteRecoveryHosts(hosts)
+			w.view = nil
 		}
 	}
 }
 
 // Recovers reports whether this host has a database with disaster recovery, by its own file or that of another host.
-func (s *shared) Recovers(alias string) bool {
-	s.sites.mu.Lock()
-	defer s.sites.mu.Unlock()
-	return slices.Contains(s.recoveryHosts()[s.Self].Databases, alias)
+func (w *Watcher) Recovers(alias string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Contains(w.recoveryHosts()[w.Self].Databases, alias)
 }
 
 // isForgotten reports whether an operator has cleared a host away. Until a primary runs, a short list may be due to a power cut.
-func (s *shared) isForgotten(host netip.Addr) bool {
-	_, isKnown := s.Gossip.Hosts()[host]
-	return !isKnown && s.sites.watch.SawPrimary()
+func (w *Watcher) isForgotten(host netip.Addr) bool {
+	_, isKnown := w.Hosts()[host]
+	return !isKnown && w.watch.SawPrimary()
 }
 
 // SiteLayout returns where the hosts are. It needs an arbiter.
-func (s *shared) SiteLayout() disaster.Layout {
-	s.sites.mu.Lock()
-	defer s.sites.mu.Unlock()
-	hosts, view := s.recoveryHosts(), s.sites.view
+func (w *Watcher) SiteLayout() disaster.Layout {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	hosts, view := w.recoveryHosts(), w.view
 	return disaster.Layout{
-		Self: s.Self, DataHosts: slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare),
-		Voters: s.Leases.Arbiter.Voters, Seated: s.Leases.Arbiter.Seated(),
+		Self: w.Self, DataHosts: slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare),
+		Voters: w.Leases.Arbiter.Voters, Seated: w.Leases.Arbiter.Seated(),
 		SiteOf: func(host netip.Addr) string { return cmp.Or(hosts[host].Site, view.SiteOf(host)) },
 	}
 }
 
-// WatchSites exchanges reports with other hosts until ctx is done. Without disaster recovery, it sends nothing.
-func (d *Duties) WatchSites(ctx context.Context) error {
+// Run exchanges reports with other hosts until ctx is done. Without disaster recovery, it sends nothing.
+func (w *Watcher) Run(ctx context.Context) error {
 	var asked time.Time
 	for ctx.Err() == nil {
-		view, layout := d.Catalog.View(), d.SiteLayout()
+		view, layout := w.Catalog.View(), w.SiteLayout()
 		var changed <-chan struct{}
 		var due <-chan time.Time
 		switch {
-		case len(layout.DataHosts) == 0 && !d.Leases.Arbiter.IsAway():
-			d.Leases.Arbiter.Seat(nil)
+		case len(layout.DataHosts) == 0 && !w.Leases.Arbiter.IsAway():
+			w.Leases.Arbiter.Seat(nil)
 			changed = view.Superseded()
-		case d.isBystander(layout):
+		case w.isBystander(layout):
 			due = time.After(siteRound)
 			if time.Since(asked) >= idleRound {
 				asked = time.Now()
-				d.askSites(ctx, layout.DataHosts)
+				w.askSites(ctx, layout.DataHosts)
 			}
-		case len(d.waitingForSites()) > 0:
+		case len(w.waitingForSites()) > 0:
 			due = time.After(hurriedRound)
-			d.hearSites(ctx, layout)
+			w.hearSites(ctx, layout)
 		default:
 			due = time.After(siteRound)
-			d.hearSites(ctx, layout)
+			w.hearSites(ctx, layout)
 		}
 		select {
 		case <-ctx.Done():
@@ -166,19 +156,19 @@ func (d *Duties) WatchSites(ctx context.Context) error {
 }
 
 // isBystander reports whether this host neither takes nor stores a lease.
-func (d *Duties) isBystander(layout disaster.Layout) bool {
-	return len(d.Leases.Names()) == 0 && !slices.Contains(layout.Voters, d.Self) && !slices.Contains(layout.Seated, d.Self)
+func (w *Watcher) isBystander(layout disaster.Layout) bool {
+	return len(w.Leases.Names()) == 0 && !slices.Contains(layout.Voters, w.Self) && !slices.Contains(layout.Seated, w.Self)
 }
 
 // askSites returns the reports of some hosts, after this one has learnt their arbiters and their data hosts.
-func (d *Duties) askSites(ctx context.Context, hosts []netip.Addr) map[netip.Addr]disaster.Report {
+func (w *Watcher) askSites(ctx context.Context, hosts []netip.Addr) map[netip.Addr]disaster.Report {
 	ctx, cancel := context.WithTimeout(ctx, siteRound)
 	defer cancel()
 	reports := map[netip.Addr]disaster.Report{}
-	for host, r := range siteRequest.AskAll(ctx, d.Peers, hosts, call.Nothing{}) {
+	for host, r := range siteRequest.AskAll(ctx, w.Peers, hosts, call.Nothing{}) {
 		if r != nil && !r.Starts {
-			d.Leases.Arbiter.Learn(r.Seating)
-			d.learnRecoveryHosts(r.Hosts)
+			w.Leases.Arbiter.Learn(r.Seating)
+			w.learnRecoveryHosts(r.Hosts)
 			reports[host] = r.Report
 		}
 	}
@@ -186,25 +176,25 @@ func (d *Duties) askSites(ctx context.Context, hosts []netip.Addr) map[netip.Add
 }
 
 // hearSites makes one round.
-func (d *Duties) hearSites(ctx context.Context, before disaster.Layout) {
-	voters, began := d.Leases.Arbiter, d.Leases.Now().Boot
-	reports := d.askSites(ctx, d.hostsToHear(before))
-	layout := d.SiteLayout()
-	d.sites.mu.Lock()
-	d.sites.awaited = d.sites.watch.Hear(began, layout, reports)
-	d.sites.mu.Unlock()
+func (w *Watcher) hearSites(ctx context.Context, before disaster.Layout) {
+	voters, began := w.Leases.Arbiter, w.Leases.Now().Boot
+	reports := w.askSites(ctx, w.hostsToHear(before))
+	layout := w.SiteLayout()
+	w.mu.Lock()
+	w.awaited = w.watch.Hear(began, layout, reports)
+	w.mu.Unlock()
 	if len(layout.DataHosts) == 0 { // the key is gone
 		voters.Seat(layout.Voters)
 	} else {
 		voters.Seat(disaster.Seats(layout, voters.IsAway(), reports))
 	}
-	d.wakeForSites()
+	w.wakeForSites()
 }
 
 // hostsToHear returns this host, the data hosts, the voters, the candidates for leases, and some hosts that could vote.
-func (d *Duties) hostsToHear(layout disaster.Layout) []netip.Addr {
-	view := d.Catalog.View()
-	hosts := slices.Concat(layout.DataHosts, layout.Voters, layout.Seated, []netip.Addr{d.Self})
+func (w *Watcher) hostsToHear(layout disaster.Layout) []netip.Addr {
+	view := w.Catalog.View()
+	hosts := slices.Concat(layout.DataHosts, layout.Voters, layout.Seated, []netip.Addr{w.Self})
 	for e := range view.Entries() {
 		if e.Candidate().Lease != 0 {
 			hosts = append(hosts, e.Owner)
@@ -225,78 +215,78 @@ func (d *Duties) hostsToHear(layout disaster.Layout) []netip.Addr {
 }
 
 // handleSite returns the report of this host.
-func (d *Duties) handleSite(context.Context, netip.Addr, call.Nothing) *siteReport {
-	if d.Leases.Arbiter == nil {
+func (w *Watcher) handleSite(context.Context, netip.Addr, call.Nothing) *siteReport {
+	if w.Leases.Arbiter == nil {
 		return &siteReport{Starts: true}
 	}
 	var serving []string
 	hasPrimary := false
-	for name, x := range d.single.List() {
-		if subject := x.siteSubject(); subject != disaster.OtherServices && x.db.RunsPrimary() {
+	for name, a := range w.byAlias.List() {
+		if subject := a.siteSubject(); subject != disaster.OtherServices && w.RunsPrimary(name) {
 			serving, hasPrimary = append(serving, name), true
-		} else if d.Leases.Token(name) != 0 && subject == disaster.OtherServices {
+		} else if w.Leases.Token(name) != 0 && subject == disaster.OtherServices {
 			serving = append(serving, disaster.OtherServices)
 		}
 	}
-	d.sites.mu.Lock()
-	defer d.sites.mu.Unlock()
-	now := d.Leases.Now().Boot
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	now := w.Leases.Now().Boot
 	for _, subject := range serving {
-		d.sites.watch.RuleOut(subject, now)
+		w.watch.RuleOut(subject, now)
 	}
-	r := d.sites.watch.Report(now, hasPrimary)
-	seating, isComplete := d.Leases.Arbiter.Seating() // after the ages, so that it is at least as new
-	return &siteReport{Report: r, Seating: seating, Hosts: d.recoveryHosts(), Starts: !isComplete && !r.SawPrimary}
+	r := w.watch.Report(now, hasPrimary)
+	seating, isComplete := w.Leases.Arbiter.Seating() // after the ages, so that it is at least as new
+	return &siteReport{Report: r, Seating: seating, Hosts: w.recoveryHosts(), Starts: !isComplete && !r.SawPrimary}
 }
 
 // siteSubject returns what this duty is for a [disaster.Watch].
-func (x *Duty) siteSubject() string {
-	if x.db != nil && (x.cfg.Load().Database.Sites == catalog.DisasterRecovery || x.Recovers(x.name)) {
-		return x.name
+func (a *Alias) siteSubject() string {
+	if a.database != nil && (a.database.Sites == catalog.DisasterRecovery || a.watcher.Recovers(a.name)) {
+		return a.name
 	}
 	return disaster.OtherServices
 }
 
 // waitsForSites reports whether another site may have an active host of which the arbiter of this host knows nothing.
-func (x *Duty) waitsForSites() bool {
-	if !x.cfg.Load().Exclusive || x.Leases.Arbiter == nil {
+func (a *Alias) waitsForSites() bool {
+	if !a.settings().Exclusive || a.watcher.Leases.Arbiter == nil {
 		return false
 	}
-	subject := x.siteSubject()
-	x.sites.mu.Lock()
-	defer x.sites.mu.Unlock()
-	return len(x.recoveryHosts()) > 0 && !x.sites.watch.MayTake(subject, x.Leases.Now().Boot)
+	subject := a.siteSubject()
+	a.watcher.mu.Lock()
+	defer a.watcher.mu.Unlock()
+	return len(a.watcher.recoveryHosts()) > 0 && !a.watcher.watch.MayTake(subject, a.watcher.Leases.Now().Boot)
 }
 
-// siteObstacle returns why this host takes no lease because of other sites, or "".
-func (x *Duty) siteObstacle() string {
-	waits := x.waitsForSites()
-	if x.isHeldBySites.Store(waits); waits {
+// Obstacle returns why this host takes no lease because of other sites, or "".
+func (a *Alias) Obstacle() string {
+	waits := a.waitsForSites()
+	if a.isHeldBySites.Store(waits); waits {
 		return "another site may have been promoted, and this host has not heard it"
 	}
 	return ""
 }
 
-func (d *Duties) waitingForSites() []*Duty {
-	return slices.DeleteFunc(slices.Collect(maps.Values(d.single.List())), func(x *Duty) bool { return !x.waitsForSites() })
+func (w *Watcher) waitingForSites() []*Alias {
+	return slices.DeleteFunc(slices.Collect(maps.Values(w.byAlias.List())), func(a *Alias) bool { return !a.waitsForSites() })
 }
 
 // wakeForSites wakes the drivers whose obstacle has begun or ended.
-func (d *Duties) wakeForSites() {
-	for _, x := range d.single.List() {
-		if x.waitsForSites() != x.isHeldBySites.Load() {
-			x.driver.Wake()
-			d.Look.Set()
+func (w *Watcher) wakeForSites() {
+	for _, a := range w.byAlias.List() {
+		if a.waitsForSites() != a.isHeldBySites.Load() {
+			a.driver.Wake()
+			w.Look.Set()
 		}
 	}
 }
 
 // RecoveryHostsOf returns the other hosts of a database with disaster recovery. It needs neither table nor arbiter.
-func (d *Duties) RecoveryHostsOf(alias string) (all []netip.Addr) {
-	d.sites.mu.Lock()
-	defer d.sites.mu.Unlock()
-	for host, h := range d.recoveryHosts() {
-		if host != d.Self && slices.Contains(h.Databases, alias) {
+func (w *Watcher) RecoveryHostsOf(alias string) (all []netip.Addr) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for host, h := range w.recoveryHosts() {
+		if host != w.Self && slices.Contains(h.Databases, alias) {
 			all = append(all, host)
 		}
 	}
@@ -304,44 +294,44 @@ func (d *Duties) RecoveryHostsOf(alias string) (all []netip.Addr) {
 }
 
 // AwaitedHosts returns the silent hosts of which one may have been promoted, if an alias waits for them.
-func (d *Duties) AwaitedHosts(alias string) []netip.Addr {
-	if x := d.single.Get(alias); x != nil {
-		return x.awaitedHosts()
+func (w *Watcher) AwaitedHosts(alias string) []netip.Addr {
+	if a := w.byAlias.Get(alias); a != nil {
+		return a.awaitedHosts()
 	}
 	return nil
 }
 
-func (x *Duty) awaitedHosts() []netip.Addr {
-	if !x.waitsForSites() {
+func (a *Alias) awaitedHosts() []netip.Addr {
+	if !a.waitsForSites() {
 		return nil
 	}
-	x.sites.mu.Lock()
-	defer x.sites.mu.Unlock()
-	return x.sites.awaited
+	a.watcher.mu.Lock()
+	defer a.watcher.mu.Unlock()
+	return a.watcher.awaited
 }
 
 // RuleOutPromotion records the word of an operator that no other site has a primary of a database.
-func (d *Duties) RuleOutPromotion(alias string) {
-	d.sites.mu.Lock()
-	d.sites.watch.RuleOut(alias, d.Leases.Now().Boot)
-	d.sites.mu.Unlock()
-	d.wakeForSites()
+func (w *Watcher) RuleOutPromotion(alias string) {
+	w.mu.Lock()
+	w.watch.RuleOut(alias, w.Leases.Now().Boot)
+	w.mu.Unlock()
+	w.wakeForSites()
 }
 
 // HasLatelyServed reports whether a database with disaster recovery has had a primary, see [disaster.Watch.HasLatelyServed].
-func (d *Duties) HasLatelyServed() bool {
-	d.sites.mu.Lock()
-	defer d.sites.mu.Unlock()
-	return d.sites.watch.HasLatelyServed(d.Leases.Now().Boot)
+func (w *Watcher) HasLatelyServed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.watch.HasLatelyServed(w.Leases.Now().Boot)
 }
 
 // LostWords returns hosts as promote takes them: the name of a site stands for its data hosts, if these are all among them.
-func (s *shared) LostWords(hosts []netip.Addr) (words []string) {
-	layout := s.SiteLayout()
+func (w *Watcher) LostWords(hosts []netip.Addr) (words []string) {
+	layout := w.SiteLayout()
 	for _, host := range hosts {
 		word := layout.SiteOf(host)
 		isLeft := func(h netip.Addr) bool { return layout.SiteOf(h) == word && !slices.Contains(hosts, h) }
-		if word == "" || word == layout.SiteOf(s.Self) || slices.ContainsFunc(layout.DataHosts, isLeft) {
+		if word == "" || word == layout.SiteOf(w.Self) || slices.ContainsFunc(layout.DataHosts, isLeft) {
 			word = host.String()
 		}
 		if !slices.Contains(words, word) {
@@ -351,20 +341,20 @@ func (s *shared) LostWords(hosts []netip.Addr) (words []string) {
 	return words
 }
 
-// siteProblems returns that this duty waits for another site, with the command that ends the wait.
-func (x *Duty) siteProblems() []problem.Problem {
-	hosts := x.awaitedHosts()
-	if len(hosts) == 0 || x.Leases.Token(x.name) != 0 {
+// Problems returns that this duty waits for another site, with the command that ends the wait.
+func (a *Alias) Problems() []problem.Problem {
+	hosts := a.awaitedHosts()
+	if len(hosts) == 0 || a.watcher.Leases.Token(a.name) != 0 {
 		return nil
 	}
-	x.sites.mu.Lock()
-	databases := x.recoveryHosts()[hosts[0]].Databases
-	x.sites.mu.Unlock()
+	a.watcher.mu.Lock()
+	databases := a.watcher.recoveryHosts()[hosts[0]].Databases
+	a.watcher.mu.Unlock()
 	if len(databases) == 0 {
 		return nil // that host was just removed
 	}
-	database, words := cmp.Or(x.siteSubject(), databases[0]), x.LostWords(hosts)
+	database, words := cmp.Or(a.siteSubject(), databases[0]), a.watcher.LostWords(hosts)
 	return []problem.Problem{problem.SiteUnheard.With(problem.UnheardSite{
-		Alias: x.name, Awaited: strings.Join(words, " and "), Database: shell.Word(database), Lost: shell.Word(strings.Join(words, ",")),
+		Alias: a.name, Awaited: strings.Join(words, " and "), Database: shell.Word(database), Lost: shell.Word(strings.Join(words, ",")),
 	})}
 }

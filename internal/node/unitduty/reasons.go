@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"context"
@@ -20,14 +20,14 @@ type lastLine struct {
 }
 
 // readLastLine asks the journal in the background why a unit has failed. The caller holds mu.
-func (u *units) readLastLine(ctx context.Context, unit systemd.Unit) {
+func (u *Units) readLastLine(ctx context.Context, unit systemd.Unit) {
 	if unit.FailedRun == "" || unit.FailedRun == u.lastLine.run || u.lastLine.isAwaited {
 		return
 	}
 	u.lastLine.isAwaited = true
 	outage := u.lives.Death().Since
 	go func() {
-		text := u.Systemd.LastLineWithClues(ctx, unit)
+		text := u.host.Systemd.LastLineWithClues(ctx, unit)
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		u.lastLine.isAwaited = false
@@ -38,15 +38,15 @@ func (u *units) readLastLine(ctx context.Context, unit systemd.Unit) {
 }
 
 // withLastLine adds to the death of a unit what that has logged. The caller holds mu.
-func (u *units) withLastLine(death problem.Unit) problem.Unit {
+func (u *Units) withLastLine(death problem.Unit) problem.Unit {
 	if u.lastLine.unit == death.Unit && u.lastLine.text != "" {
 		death.Detail += "; last line of a failed start: " + u.lastLine.text
 	}
 	return death
 }
 
-// withFailedUnit adds to the failure of a duty the unit that is behind it, if one is.
-func (u *units) withFailedUnit(failure problem.Problem) problem.Problem {
+// WithFailedUnit adds to the failure of a duty the unit that is behind it, if one is.
+func (u *Units) WithFailedUnit(failure problem.Problem) problem.Problem {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.lastFailed == "" {
@@ -59,16 +59,16 @@ func (u *units) withFailedUnit(failure problem.Problem) problem.Problem {
 const awaitedPatience = 500 * time.Millisecond
 
 // addAwaited adds that to the first unit whose start is queued.
-func (u *units) addAwaited(ctx context.Context, seen []systemd.Unit) {
+func (u *Units) addAwaited(ctx context.Context, seen []systemd.Unit) {
 	if i := slices.IndexFunc(seen, func(unit systemd.Unit) bool { return unit.Queued }); i >= 0 {
 		ctx, cancel := context.WithTimeout(ctx, awaitedPatience)
 		defer cancel()
-		seen[i].Awaits = u.Systemd.Awaited(ctx, seen[i].Name)
+		seen[i].Awaits = u.host.Systemd.Awaited(ctx, seen[i].Name)
 	}
 }
 
 // explainStart says of the start that is under way whether the latest look has seen it wait for another job. The caller holds mu.
-func (u *units) explainStart() {
+func (u *Units) explainStart() {
 	if u.starting == nil {
 		return
 	}

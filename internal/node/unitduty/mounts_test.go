@@ -1,4 +1,4 @@
-package duty
+package unitduty
 
 import (
 	"log/slog"
@@ -21,7 +21,7 @@ func TestDiskAppearsBesideOtherService(t *testing.T) {
 	list.Add("mail", []string{"mail.mount"})
 	list.EditDisks("web", "server", func(d *started.Disks) { d.Appeared = []string{"/dev/web", "/dev/mail"} })
 	list.EditDisks("mail", "mail.mount", func(d *started.Disks) { d.Devices = []string{"/dev/mail"} })
-	web := unitDisks{shared: &shared{Started: list, Disks: unnumbered{}}, alias: "web"}
+	web := unitDisks{Started: list, Disks: unnumbered{}, alias: "web"}
 	if got := web.appeared("server"); !slices.Equal(got, []string{"/dev/web"}) {
 		t.Errorf("the server has %v", got)
 	}
