@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,8 +18,10 @@ func TestFirstClient(t *testing.T) {
 	c := h.listener()
 	c.To = config.ProxyAlias{Name: "db", Port: 3306}
 	cat := catalog.New(catalog.Options{Self: netip.MustParseAddr("127.0.0.1")})
-	asked := make(chan struct{}, 1)
-	h.proxy.opts.View = func() *catalog.View {
+	asked := make(chan struct{})
+	// Several goroutines read the table. All wait for the first one, and a later one may find the listener.
+	delayTable := sync.OnceFunc(func() {
+		defer close(asked)
 		for range 20 {
 			if conn, err := net.Dial("tcp", c.Listen.String()); err == nil {
 				conn.Close()
@@ -26,10 +29,9 @@ func TestFirstClient(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond) // only a listener that does not wait for this function uses the time
 		}
-		select {
-		case asked <- struct{}{}:
-		default:
-		}
+	})
+	h.proxy.opts.View = func() *catalog.View {
+		delayTable()
 		return cat.View()
 	}
 	h.proxy.Apply([]config.Proxy{c})
