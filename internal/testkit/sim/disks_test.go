@@ -171,8 +171,11 @@ func TestAddedMountIsProved(t *testing.T) {
 		h.EditUnit("srv.mount", func(u *sim.Unit) { u.Source, u.State = device, systemd.Running })
 		h.Edit(func(cfg *config.Config) { cfg.Duties[0].Units = append([]string{"srv.mount"}, sim.Units...) })
 		rereads["reload"](t, h)
+		time.Sleep(time.Second) // the standbys now go last, because their files differ
 		lingers(h, true)
-		wantWords(t, order(t, c.Hosts[2], moveToSecond), "NOT STOPPED", "/dev/shared is not proved to be free")
+		move := moveToSecond
+		move.Force = true
+		wantWords(t, order(t, c.Hosts[2], move), "NOT STOPPED", "/dev/shared is not proved to be free")
 		wantResets(t, c, 1, 0, 0)
 		return c.Hosts[1]
 	})
