@@ -15,8 +15,9 @@ TESTENV = env PATH="$$($(GO) env GOROOT)/bin:$$PATH" CGO_ENABLED=0 GOFLAGS='-tri
 RAPID_SEED = $(if $(MURAKUMO_SOAK),0,1)
 
 # go test with a short report. -count=1, because the cache of results does not know the machine.
-# The time limit is for the simulation, which gets only the CPU time that the servers leave.
-GOTEST   = $(TESTENV) go run ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,30m)
+# The time limit is for the simulation, which begins first and gets only the CPU time that the servers leave. So it can last
+# as long as all of make test.
+GOTEST   = $(TESTENV) go run ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,1h)
 RACETEST = $(TESTENV) CGO_ENABLED=1 go run -race ./test/gotest -vet=off -count=1 -timeout $(if $(MURAKUMO_SOAK),3h,45m) -race
 UNITS    = $$($(GO) list ./... | grep -v -e /test/e2e -e /test/mutants)
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -225,7 +226,7 @@ func (b *builder) build(t *testing.T, mutants map[string]Mutant, ids map[string]
 	for _, m := range mutants {
 		args = append(args, "./"+m.Dir)
 	}
-	cmd := needs.Command("go", args...)
+	cmd := compiler(args...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "GOFLAGS="+b.flags())
 	out, err := cmd.CombinedOutput()
@@ -245,6 +246,10 @@ func (b *builder) build(t *testing.T, mutants map[string]Mutant, ids map[string]
 	t.Fatalf("%v\n%s", err, out)
 }
 
+// compiler returns a go command that only the time limit of go test ends. Beside the servers of make test, it gets a few
+// percent of a CPU.
+func compiler(args ...string) *exec.Cmd { return needs.Unlimited(needs.Command("go", args...)) }
+
 // position matches an error of the compiler.
 var position = regexp.MustCompile(`(?m)^(\S+\.go):(\d+):\d+: (.*)$`)
 
@@ -253,7 +258,7 @@ func (b *builder) test(pkg string) (string, error) {
 	return b.once(pkg, func() (string, error) {
 		// In a folder of its own, with the name that go test uses: messages contain it.
 		binary := filepath.Join(b.dir, strings.ReplaceAll(path.Clean(pkg), "/", "-"), path.Base(pkg)+".test")
-		cmd := needs.Command("go", "test", "-c", "-vet=off", "-o", binary, pkg)
+		cmd := compiler("test", "-c", "-vet=off", "-o", binary, pkg)
 		cmd.Dir = root
 		cmd.Env = append(os.Environ(), "GOFLAGS="+b.flags())
 		if out, err := cmd.CombinedOutput(); err != nil {
