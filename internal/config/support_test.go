@@ -197,6 +197,9 @@ func dumpDiff(w *strings.Builder, path string, base, v reflect.Value) {
 		return
 	}
 	switch x := v.Interface().(type) {
+	case Problem:
+		fmt.Fprintf(w, "%s = %q\n", path, x)
+		return
 	case fmt.Stringer:
 		if v.Kind() != reflect.Pointer || !v.IsNil() {
 			fmt.Fprintf(w, "%s = %s\n", path, x)
