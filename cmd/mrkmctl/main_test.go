@@ -86,7 +86,7 @@ var (
 )
 
 // serve runs a control server for n until stop is called.
-func serve(n control.Node) (path string, stop func(), err error) {
+func serve(n wholeNode) (path string, stop func(), err error) {
 	dir, err := os.MkdirTemp("", "mrkm")
 	if err != nil {
 		return "", nil, err
@@ -99,7 +99,7 @@ func serve(n control.Node) (path string, stop func(), err error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- control.NewServer(l, n, log).Run(ctx) }()
+	go func() { ended <- control.NewServer(l, partsOf(n), log).Run(ctx) }()
 	return path, sync.OnceFunc(func() {
 		cancel()
 		<-ended
@@ -107,8 +107,24 @@ func serve(n control.Node) (path string, stop func(), err error) {
 	}), nil
 }
 
+// wholeNode is a fake that plays all parts of a node.
+type wholeNode interface {
+	control.Daemon
+	control.Survey
+	control.Past
+	control.Orders
+	control.Services
+	control.Hosts
+	control.Voters
+	control.Databases
+}
+
+func partsOf(n wholeNode) control.Node {
+	return control.Node{Daemon: n, Survey: n, Past: n, Orders: n, Services: n, Hosts: n, Voters: n, Databases: n}
+}
+
 // unused has the methods of a node that these tests do not call.
-type unused struct{ control.Node }
+type unused struct{ wholeNode }
 
 // fakeNode is a node without gossip and checks over a real catalog.
 type fakeNode struct {

@@ -214,6 +214,11 @@ func (c *Config) HasFence() bool {
 	return slices.ContainsFunc(c.Duties, func(d Duty) bool { return d.Fence })
 }
 
+// StartsSomething reports whether a server can start, or change its role, when a host takes the service over.
+func (d *Duty) StartsSomething() bool {
+	return len(d.Units) > 0 || len(d.OnActivate) > 0 || d.Database != nil || d.Follows
+}
+
 // OnlyMovesVIPs reports whether a takeover runs nothing that expects a healthy host, or that a better host would have to wait for.
 func (d *Duty) OnlyMovesVIPs() bool {
 	hasHooks := len(d.OnActivate)+len(d.OnInactivate)+len(d.OnFault)+len(d.Verify) > 0

@@ -20,17 +20,17 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe, insp
 	c.tester = clientcheck.NewTester(probe.UnlessCutOff(c.vips.Unreachable), c.View, c.isSilentActive, c.state, c.journal, c.Peers)
 	c.observer = clientcheck.NewObserver(clientcheck.Options{
 		View: c.View, Peers: c.Peers, State: c.state,
-		Hears: c.mayHearUs, IsDelivered: c.clouds.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.Look,
+		Hears: c.mayHearUs, IsDelivered: c.clouds.IsDelivered, HoldsVIPs: c.duties.HoldsVIPs, Changed: c.look,
 		IsFailing: c.records.IsFailing, SetReached: c.records.SetReached,
-		ListenerDown: func(name string) (time.Time, bool) { return c.ListenerDown(name) },
+		ListenerDown: c.Local.ListenerDown,
 		HasDyingUnit: c.units.HasDyingUnit, WhyUnbound: c.whyUnbound, FoundElsewhere: c.tester.Found,
-		Inspector: inspector, Move: c.Commands.MoveUnreached,
+		Inspector: inspector, Move: c.moves.MoveUnreached,
 		StartsUnits: c.units.StartsUnits, NoteReached: c.duties.NoteReached, NoteRoundOver: c.duties.NoteRoundOver,
 		PassedElsewhere: c.tester.Passed, NoteSharedFault: c.duties.NoteSharedFault,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
-	c.Commands.ProvenChecks = c.observer.Proven
-	c.Commands.ServedInSilence = c.tester.ServedInSilence
+	c.drains.ProvenChecks = c.observer.Proven
+	c.Local.ServedInSilence = c.tester.ServedInSilence
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)
 }

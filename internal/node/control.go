@@ -9,6 +9,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/journal"
+	"murakumo/internal/report/why"
 )
 
 // Running returns the present configuration: the file with the changes of mrkmctl set, -A and -D. A
@@ -60,6 +61,12 @@ func (c *Core) SetAttribute(ctx context.Context, name, value string) (control.At
 	c.journal.Add(control.Commanded(ctx, "", "changed %s from %s to %s", name, was, now))
 	return control.Attribute{Name: name, Value: now}, nil
 }
+
+// Checks returns the state of this node's health checks.
+func (c *Core) Checks() []control.Check { return c.health.All(c.config()) }
+
+// OwnDatabases returns what this host has of databases, by alias.
+func (c *Core) OwnDatabases() map[string]*why.Database { return c.databases.Describe() }
 
 // configProblems returns why the configuration file is not in use, or a part of it.
 func (c *Core) configProblems() (all []problem.Problem) {

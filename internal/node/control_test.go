@@ -60,7 +60,7 @@ func TestRunning(t *testing.T) {
 		spec := func(name string, ttl uint32) control.RecordSpec {
 			return control.RecordSpec{Name: name, TTL: ttl, Priority: catalog.Backup, Weight: 7}
 		}
-		if _, err := core.AddRecords(t.Context(), []control.RecordSpec{spec("zz", 1), spec("aa", 2), spec(sim.Service, 3), spec("server-01", 4)}); err != nil {
+		if _, err := core.Services.AddRecords(t.Context(), []control.RecordSpec{spec("zz", 1), spec("aa", 2), spec(sim.Service, 3), spec("server-01", 4)}); err != nil {
 			t.Fatal(err)
 		}
 		cfg := core.Running()
@@ -73,7 +73,7 @@ func TestRunning(t *testing.T) {
 		if cfg.Host.TTL != 4 {
 			t.Errorf("host %+v", cfg.Host)
 		}
-		if err := core.DeleteRecords(t.Context(), []string{sim.Service, "aa"}); err != nil {
+		if err := core.Services.DeleteRecords(t.Context(), []string{sim.Service, "aa"}); err != nil {
 			t.Fatal(err)
 		}
 		if got := core.Running().Aliases; len(got) != 1 || got[0] != alias("zz", 1) {
@@ -113,13 +113,13 @@ func TestRunCheck(t *testing.T) {
 		scheduled = last()
 		h.Break()
 		for range 20 {
-			v, err := core.RunCheck(t.Context(), sim.Service)
+			v, err := core.Services.RunCheck(t.Context(), sim.Service)
 			if err != nil || v.Succeeded() || v.Error != "the service does not answer" || v.Name != sim.Service {
 				t.Errorf("broken: %+v, %v", v, err)
 			}
 		}
 		h.Mend()
-		if v, err := core.RunCheck(t.Context(), sim.Service); err != nil || !v.Succeeded() || v.Error != "" {
+		if v, err := core.Services.RunCheck(t.Context(), sim.Service); err != nil || !v.Succeeded() || v.Error != "" {
 			t.Errorf("mended: %+v, %v", v, err)
 		}
 		if now := last(); !reflect.DeepEqual(now, scheduled) {
@@ -129,7 +129,7 @@ func TestRunCheck(t *testing.T) {
 		if now := last(); now.Time.Sub(scheduled.Time)%time.Second != 0 || !now.Succeeded() {
 			t.Errorf("the schedule has shifted: from %v to %v", scheduled.Time, now.Time)
 		}
-		if _, err := core.RunCheck(t.Context(), "nobody"); control.KindOf(err) != control.NotFound {
+		if _, err := core.Services.RunCheck(t.Context(), "nobody"); control.KindOf(err) != control.NotFound {
 			t.Errorf("an unknown check: %v", err)
 		}
 		if len(feed) > 0 {
@@ -193,7 +193,7 @@ func TestNodeEvents(t *testing.T) {
 func TestClearDead(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {
 		core := c.Hosts[0].Core()
-		if n, err := core.ClearDead(t.Context()); n != 0 || err != nil {
+		if n, err := core.Hosts.ClearDead(t.Context()); n != 0 || err != nil {
 			t.Errorf("%d, %v", n, err)
 		}
 		c.Hosts[1].Kill()
@@ -201,7 +201,7 @@ func TestClearDead(t *testing.T) {
 		if core.View().Name("server-02") == nil {
 			t.Error("the name of the dead node is not in the table")
 		}
-		if n, err := core.ClearDead(t.Context()); n != 1 || err != nil {
+		if n, err := core.Hosts.ClearDead(t.Context()); n != 1 || err != nil {
 			t.Errorf("%d, %v", n, err)
 		}
 		if core.View().Name("server-02") != nil {
@@ -212,7 +212,7 @@ func TestClearDead(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {
 		c.Hosts[0].Kill()
 		core := c.Hosts[0].New()
-		if _, err := core.ClearDead(context.Background()); err == nil {
+		if _, err := core.Hosts.ClearDead(context.Background()); err == nil {
 			t.Error("no error")
 		}
 	})

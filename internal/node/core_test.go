@@ -45,13 +45,13 @@ func TestAddKeepsHealth(t *testing.T) {
 		h, ctx := c.Hosts[0], t.Context()
 		h.Break()
 		c.Within(15*time.Second, "the other takes over", func() string { return c.Settled(c.Hosts[1]) })
-		if _, err := h.Core().AddRecords(ctx, []control.RecordSpec{{Name: sim.Service, TTL: 30, Priority: catalog.Master, Weight: 7}}); err != nil {
+		if _, err := h.Core().Services.AddRecords(ctx, []control.RecordSpec{{Name: sim.Service, TTL: 30, Priority: catalog.Master, Weight: 7}}); err != nil {
 			t.Fatal(err)
 		}
 		if r := own(h, sim.Service); len(r) != 1 || r[0].Active || r[0].TTL != 30 || r[0].Weight != 7 || r[0].Duty != catalog.DutyInactive {
 			t.Fatalf("added again: %+v", r)
 		}
-		if err := h.Core().DeleteRecords(ctx, []string{sim.Service}); err != nil {
+		if err := h.Core().Services.DeleteRecords(ctx, []string{sim.Service}); err != nil {
 			t.Fatal(err)
 		}
 		h.Mend()
@@ -59,7 +59,7 @@ func TestAddKeepsHealth(t *testing.T) {
 		if r := own(h, sim.Service); len(r) != 0 {
 			t.Fatalf("a check brought a deleted alias back: %+v", r)
 		}
-		if _, err := h.Core().AddRecords(ctx, []control.RecordSpec{{Name: sim.Service, TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
+		if _, err := h.Core().Services.AddRecords(ctx, []control.RecordSpec{{Name: sim.Service, TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
 			t.Fatal(err)
 		}
 		if r := own(h, sim.Service); len(r) != 1 || !r[0].Active {
@@ -72,7 +72,7 @@ func TestAddKeepsHealth(t *testing.T) {
 // TestDeleteReleasesDuty: the record stays until the hook has ended, and the next host takes over.
 func TestDeleteReleasesDuty(t *testing.T) {
 	pair(t, func(t *testing.T, c *sim.Cluster) {
-		if err := c.Hosts[0].Core().DeleteRecords(t.Context(), []string{sim.Service}); err != nil {
+		if err := c.Hosts[0].Core().Services.DeleteRecords(t.Context(), []string{sim.Service}); err != nil {
 			t.Fatal(err)
 		}
 		if n := len(c.World.Moves()); n != 1 {
@@ -99,17 +99,17 @@ func TestRefusedCommands(t *testing.T) {
 			kind control.Kind
 			text string
 		}{
-			{"the name of the host", core.DeleteRecords(ctx, []string{"server-01"}), control.Conflict, "original host name cannot be deleted"},
-			{"an unknown name", core.DeleteRecords(ctx, []string{"nobody"}), control.NotFound, "no alias nobody"},
-			{"a known and an unknown name", core.DeleteRecords(ctx, []string{sim.Service, "nobody"}), control.NotFound, "no alias nobody"},
-			{"an unknown node", core.DeleteNodes(ctx, []string{"10.9.9.9"}), control.NotFound, "no host 10.9.9.9"},
-			{"an unknown host name", core.DeleteNodes(ctx, []string{"server-77"}), control.NotFound, "no host is named server-77"},
+			{"the name of the host", core.Services.DeleteRecords(ctx, []string{"server-01"}), control.Conflict, "original host name cannot be deleted"},
+			{"an unknown name", core.Services.DeleteRecords(ctx, []string{"nobody"}), control.NotFound, "no alias nobody"},
+			{"a known and an unknown name", core.Services.DeleteRecords(ctx, []string{sim.Service, "nobody"}), control.NotFound, "no alias nobody"},
+			{"an unknown node", core.Hosts.DeleteNodes(ctx, []string{"10.9.9.9"}), control.NotFound, "no host 10.9.9.9"},
+			{"an unknown host name", core.Hosts.DeleteNodes(ctx, []string{"server-77"}), control.NotFound, "no host is named server-77"},
 		} {
 			if x.err == nil || control.KindOf(x.err) != x.kind || !strings.Contains(x.err.Error(), x.text) {
 				t.Errorf("%s: %v (kind %v)", x.what, x.err, control.KindOf(x.err))
 			}
 		}
-		if _, err := core.AddRecords(ctx, []control.RecordSpec{
+		if _, err := core.Services.AddRecords(ctx, []control.RecordSpec{
 			{Name: "fine", TTL: 60, Priority: catalog.Master, Weight: 100},
 			{Name: "not fine", TTL: 60, Priority: catalog.Master, Weight: 100},
 		}); control.KindOf(err) != control.Invalid {
@@ -122,7 +122,7 @@ func TestRefusedCommands(t *testing.T) {
 			t.Error("a refused command deleted a record")
 		}
 		// The TTL of the host name can change, its priority cannot.
-		recs, err := core.AddRecords(ctx, []control.RecordSpec{{Name: "server-01", TTL: 5, Priority: catalog.Backup, Weight: 3}})
+		recs, err := core.Services.AddRecords(ctx, []control.RecordSpec{{Name: "server-01", TTL: 5, Priority: catalog.Backup, Weight: 3}})
 		if err != nil || len(recs) != 1 || recs[0].Priority != catalog.Origin || recs[0].TTL != 5 || recs[0].Weight != 0 {
 			t.Errorf("the name of the host: %+v, %v", recs, err)
 		}
@@ -137,12 +137,12 @@ func TestRemoved(t *testing.T) {
 			"server-02":           nil,
 			"server-01 server-02": {{Alias: sim.Service, Host: "server-01"}},
 		} {
-			if got := c.Hosts[1].Core().Endings(t.Context(), strings.Fields(hosts)); !slices.Equal(got, want) {
+			if got := c.Hosts[1].Core().Survey.Endings(t.Context(), strings.Fields(hosts)); !slices.Equal(got, want) {
 				t.Errorf("removing %s ends %v, want %v", hosts, got, want)
 			}
 		}
 		past := c.Hosts[0].Core().Journal()
-		if err := c.Hosts[1].Core().DeleteNodes(t.Context(), []string{"server-01"}); err != nil {
+		if err := c.Hosts[1].Core().Hosts.DeleteNodes(t.Context(), []string{"server-01"}); err != nil {
 			t.Fatal(err)
 		}
 		c.Within(10*time.Second, "it ends", func() string {

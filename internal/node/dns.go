@@ -127,5 +127,5 @@ func (n *Node) dnsProblems() []problem.Problem {
 	} else if cfg := n.config(); cfg.SelfChecked() != "" && n.listens.Load() {
 		own = append(own, problem.ChecksOwnDNS.With(problem.CheckedPort{Service: cfg.SelfChecked(), Port: int(cfg.Port)}))
 	}
-	return slices.Concat(own, n.dns.Problems(), n.statics.Missed(n.View()), n.statics.MissedServices(n.HasRecordFor))
+	return slices.Concat(own, n.dns.Problems(), n.statics.Missed(n.View()), n.statics.MissedServices(n.Local.HasRecordFor))
 }

@@ -23,7 +23,7 @@ func TestRestartLosesDNSClients(t *testing.T) {
 			h := newDNSHost(t)
 			h.check, h.more = "file_check '/'", before
 			ask := func(n *node.Node) (rcode int, verdict string) {
-				return h.ask(n, "here.corp.example.").Rcode, strings.Join(n.Assess(t.Context()).Verdict().Explanation(), "\n")
+				return h.ask(n, "here.corp.example.").Rcode, strings.Join(n.Survey.Assess(t.Context()).Verdict().Explanation(), "\n")
 			}
 			n, stop := h.startDaemon()
 			if rcode, _ := ask(n); rcode != dns.RcodeSuccess {
@@ -65,7 +65,7 @@ func TestRestartLosesResolver(t *testing.T) {
 		t.Fatalf("the client gets %v", response)
 	}
 	if err := needs.Poll(func() error {
-		if verdict := strings.Join(n.Assess(t.Context()).Verdict().Explanation(), "\n"); !strings.Contains(verdict, "since a change of resolver") {
+		if verdict := strings.Join(n.Survey.Assess(t.Context()).Verdict().Explanation(), "\n"); !strings.Contains(verdict, "since a change of resolver") {
 			return fmt.Errorf("the verdict is %q", verdict)
 		}
 		return nil
@@ -82,7 +82,7 @@ func (h *dnsHost) ask(n *node.Node, name string) (response *dns.Msg) {
 		return err
 	})
 	if err != nil {
-		h.Fatalf("%v; the daemon says: %v", err, n.Assess(h.Context()).Verdict().Explanation())
+		h.Fatalf("%v; the daemon says: %v", err, n.Survey.Assess(h.Context()).Verdict().Explanation())
 	}
 	return response
 }

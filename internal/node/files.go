@@ -15,7 +15,7 @@ import (
 
 var errNoFiles = control.Errorf(control.Conflict, "the daemon does not run with its files: correct them, and reload it")
 
-// Loaded is part of [control.Node].
+// Loaded is part of [control.Daemon].
 func (c *Core) Loaded() (control.Loaded, error) {
 	c.changing.Lock()
 	defer c.changing.Unlock()
@@ -31,7 +31,7 @@ func (c *Core) waitingForRestart() []string {
 	return keys
 }
 
-// ReloadFiles is part of [control.Node].
+// ReloadFiles is part of [control.Daemon].
 func (c *Core) ReloadFiles(ctx context.Context, r control.Reload) error {
 	if c.reloadFiles == nil {
 		return errNoFiles

@@ -46,7 +46,7 @@ hook inactive ok failover`; got != want {
 		}
 
 		begin = len(h.Journal())
-		if _, err := h.Core().AddRecords(t.Context(), []control.RecordSpec{{Name: "web", TTL: 30, Priority: catalog.Backup, Weight: 7}}); err != nil {
+		if _, err := h.Core().Services.AddRecords(t.Context(), []control.RecordSpec{{Name: "web", TTL: 30, Priority: catalog.Backup, Weight: 7}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := h.Core().Reload(func() (*config.Config, error) { return h.File(), nil }); err != nil {

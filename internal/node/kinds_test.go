@@ -44,7 +44,7 @@ func TestKinds(t *testing.T) {
 				t.Errorf("no %q in the running configuration:\n%s", want, file())
 			}
 		}
-		if err := h.Core().DeleteRecords(t.Context(), []string{"web", "www"}); err != nil {
+		if err := h.Core().Services.DeleteRecords(t.Context(), []string{"web", "www"}); err != nil {
 			t.Fatal(err)
 		}
 		addByHand(t, h, "web", 6)

@@ -48,7 +48,7 @@ func awaitText(t *testing.T, read func() string, all ...string) {
 
 // explanation returns what mrkmctl why prints.
 func explanation(t *testing.T, n *Node, name string) string {
-	answer, err := n.Why(t.Context(), name)
+	answer, err := n.Past.Why(t.Context(), name)
 	if err != nil {
 		return err.Error()
 	}
@@ -58,7 +58,7 @@ func explanation(t *testing.T, n *Node, name string) string {
 // historyOf returns a function for what mrkmctl why --since prints.
 func historyOf(t *testing.T, n *Node, name string, since time.Time) func() string {
 	return func() string {
-		h, err := n.History(t.Context(), name, since)
+		h, err := n.Past.History(t.Context(), name, since)
 		if err != nil {
 			return err.Error()
 		}
@@ -113,7 +113,7 @@ func TestOneNameDeleted(t *testing.T) {
 		if err != nil {
 			return err.Error()
 		}
-		verdict := n.Assess(t.Context()).Verdict()
+		verdict := n.Survey.Assess(t.Context()).Verdict()
 		return fmt.Sprintln(dns.RcodeToString[r.Rcode], verdict.Level, verdict.Text)
 	}
 	missed := "queries come to server-01 for erp, which " + path + " no longer has"

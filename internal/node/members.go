@@ -56,7 +56,7 @@ func (c *Core) followMembers(ctx context.Context) error {
 		for was, is := range view.DiffNames(before) {
 			c.noteOthers(view, was, is)
 			if len(was.Of(view.Self()))+len(is.Of(view.Self())) > 0 {
-				c.Look.Set()
+				c.look.Set()
 			}
 			for _, e := range is.Strays() {
 				if k := (stray{e.Name, e.Owner}); !logged[k] && len(logged) < maxLoggedStrays {
@@ -110,7 +110,7 @@ func (c *Core) noteMissed(host catalog.Owner, silence time.Duration) {
 // noteRest takes until when the sender of heartbeats waits; zero: it has woken. What is tested then needs no timer of its own.
 func (c *Core) noteRest(until time.Time) {
 	if c.journal.Expect(until); !until.IsZero() {
-		c.NoteHeartbeats()
+		c.Local.NoteHeartbeats()
 	}
 }
 

@@ -63,7 +63,7 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 	n := &Node{Core: core, socket: socket, checkSocket: wake.New(), reloaded: wake.New(), sockets: sockets, complete: make(chan struct{})}
 	n.dns = server.New(server.Config{
 		DNS: cfg.DNS, Host: cfg.Host.Name, Log: env.Log, Sockets: sockets, Complete: n.complete, Unresolved: core.statics.NoteUnresolved,
-		Changed: core.Look,
+		Changed: core.look,
 	}, core.View)
 	n.recallDNSAccess(cfg)
 	core.testUpstreams = n.dns.TestUpstreams
@@ -80,15 +80,16 @@ func New(cfg *config.Config, env Env, version string) (*Node, error) {
 		}, nil, nil
 	}})
 	n.proxy = proxy.New(proxy.Options{
-		Log: env.Log, View: core.View, Probe: n.probeBackend, Complete: n.complete, Sockets: sockets, Connections: open, Changed: core.Look,
+		Log: env.Log, View: core.View, Probe: n.probeBackend, Complete: n.complete, Sockets: sockets, Connections: open, Changed: core.look,
 		ClaimedPorts: core.state.ClaimedPorts(), SaveClaimedPorts: core.state.SetClaimedPorts,
 	})
 	n.proxy.Apply(cfg.Proxies)
-	core.Listeners, core.HasDNSPort = n.listeners, n.listens.Load
+	core.Local.Listeners, core.Local.HasDNSPort = n.listeners, n.listens.Load
 	if cfg.HTTP.IsValid() {
 		n.web = &web.Server{
-			Address: cfg.HTTP, Domain: func() string { return n.config().Domain }, Allow: func() []netip.Prefix { return n.config().AllowHTTP }, Log: env.Log, Node: n,
-			Metrics: metrics.New(n, n.journal).Handler(),
+			Address: cfg.HTTP, Domain: func() string { return n.config().Domain }, Allow: func() []netip.Prefix { return n.config().AllowHTTP }, Log: env.Log,
+			Node:    web.Node{Daemon: n, Survey: n.Survey, Past: n.Past},
+			Metrics: metrics.New(n, n.Survey, n.journal).Handler(),
 			Failing: core.records.IsFailing, Complete: n.complete, Sockets: httpSocket,
 		}
 		core.parts = append(core.parts, part{problems: n.web.Problems})
@@ -143,7 +144,7 @@ func (n *Node) Run(ctx context.Context) error {
 		parts.Go(func() error { return n.serveDNS(serving) })
 		parts.Go(func() error {
 			// Without it, mrkmctl does not work, but DNS and failover do.
-			if err := control.NewServer(n.socket, n, n.log).Run(serving); err != nil {
+			if err := control.NewServer(n.socket, n.API(n), n.log).Run(serving); err != nil {
 				n.raised.Raise(problem.PartFailed.With(problem.Part{Part: "control socket", Error: err}))
 				n.log.Error("the control socket has failed; restart the daemon to use mrkmctl", "error", err, "problem", problem.PartFailed.Code)
 			}

@@ -74,7 +74,7 @@ func TestEveryRowInEveryOutput(t *testing.T) {
 			time.Sleep(noted)
 			standby.Core().Raised().Raise(p) // some end by themselves
 			v.expect(p, shown, true)
-			if found := active.Core().Problems(t.Context()); len(found) > 0 && found[0].Severe {
+			if found := active.Core().Survey.Problems(t.Context()); len(found) > 0 && found[0].Severe {
 				urgent[row.Code] = v.get(v.web, "/metrics")
 			} else if row.Severity >= problem.Warning {
 				t.Errorf("%s has lost its severity: %+v", row.Code, found)
@@ -145,8 +145,9 @@ func (*viewer) Version() string          { return "test" }
 
 func newViewer(t *testing.T, h *sim.Host) *viewer {
 	v := &viewer{Core: h.Core(), t: t}
-	v.api = control.NewServer(&control.Listener{}, v, slog.New(slog.DiscardHandler))
-	v.web = (&web.Server{Node: v, Metrics: metrics.New(v, v.Journal()).Handler(), Allow: func() []netip.Prefix { return nil }}).Handler()
+	v.api = control.NewServer(&control.Listener{}, v.API(v), slog.New(slog.DiscardHandler))
+	parts := web.Node{Daemon: v, Survey: v.Survey, Past: v.Past}
+	v.web = (&web.Server{Node: parts, Metrics: metrics.New(v, v.Survey, v.Journal()).Handler(), Allow: func() []netip.Prefix { return nil }}).Handler()
 	return v
 }
 
@@ -165,11 +166,11 @@ func (v *viewer) get(h http.Handler, path string) string {
 // expect fails unless all outputs about the present have a problem, or none.
 func (v *viewer) expect(p problem.Problem, w problem.Words, there bool) {
 	ctx := v.t.Context()
-	answer, err := v.Why(ctx, sim.Service)
+	answer, err := v.Past.Why(ctx, sim.Service)
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	diagnosis, err := v.Doctor(ctx)
+	diagnosis, err := v.Survey.Doctor(ctx)
 	if err != nil {
 		v.t.Fatal(err)
 	}
@@ -183,7 +184,7 @@ func (v *viewer) expect(p problem.Problem, w problem.Words, there bool) {
 		name, text string
 		parts      []string
 	}{
-		{"-L", doctor.Summary(v.Problems(ctx)), []string{w.Title}},
+		{"-L", doctor.Summary(v.Survey.Problems(ctx)), []string{w.Title}},
 		{"--why", strings.Join(answer.Problems, "\n"), whole},
 		{"--doctor", diagnosis.Text(), whole},
 		{"/v1/problems", v.get(v.api, "/v1/problems"), asJSON},
@@ -213,7 +214,7 @@ func (v *viewer) expectStory(h *sim.Host, p problem.Problem, w problem.Words, be
 	if !slices.ContainsFunc(h.Journal(), hasFaults) {
 		v.t.Errorf("%s: the journal lacks the faults %v", p.Code, p.Faults.Codes())
 	}
-	past, err := v.History(v.t.Context(), "", begin)
+	past, err := v.Past.History(v.t.Context(), "", begin)
 	if text := past.Text(); err != nil || !strings.Contains(text, w.Title) {
 		v.t.Errorf("%s: --since lacks %q: %v\n%s", p.Code, w.Title, err, text)
 	}

@@ -54,7 +54,7 @@ proxy:
 		t.Helper()
 		if err := needs.Poll(func() error {
 			var got []string
-			for _, f := range n.Problems(t.Context()) {
+			for _, f := range n.Survey.Problems(t.Context()) {
 				if f.Code != problem.UnsafeFile.Code && f.Code != problem.DiskFull.Code { // they depend on the machine
 					got = append(got, strings.TrimSpace(fmt.Sprint(f.Severity(), " ", f.Code, " ", f.Alias)))
 				}

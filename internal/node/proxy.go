@@ -88,7 +88,7 @@ func secondsSince(t time.Time) float64 {
 // proxyProblems returns what is wrong with the listeners. One that listens on a virtual IP has the
 // problem for the alias of that address.
 func (n *Node) proxyProblems() (all []problem.Problem) {
-	cfg, unknown := n.config(), n.UnknownBackends()
+	cfg, unknown := n.config(), n.Local.UnknownBackends()
 	for _, p := range n.proxy.Problems() {
 		name := p.Arguments["listener"]
 		misspelt := slices.ContainsFunc(unknown, func(u problem.Problem) bool { return u.Arguments["listener"] == name })
@@ -126,7 +126,7 @@ func (n *Node) awaitConnections(ended <-chan struct{}) {
 		p.Alias, p.Since = cfg.AliasOfVIP(l.Listen.Addr()), closed
 		n.raised.Raise(p)
 	}
-	n.Look.Set()
+	n.look.Set()
 	<-ended
 }
 

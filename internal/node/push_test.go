@@ -87,7 +87,7 @@ func active(t *testing.T, core *node.Core) bool {
 func reporter(t *testing.T, core *node.Core) (report func(success bool), expect func(want bool, when string)) {
 	return func(success bool) {
 			t.Helper()
-			if err := core.Report(t.Context(), "web", success); err != nil {
+			if err := core.Services.Report(t.Context(), "web", success); err != nil {
 				t.Fatal(err)
 			}
 		}, func(want bool, when string) {
@@ -117,7 +117,7 @@ func TestPushCheck(t *testing.T) {
 			t.Errorf("the log does not say why: %s", log)
 		}
 
-		if advice := strings.Join(core.Assess(t.Context()).Verdict().Explanation(), "\n"); !strings.Contains(advice, "within each ttl") {
+		if advice := strings.Join(core.Survey.Assess(t.Context()).Verdict().Explanation(), "\n"); !strings.Contains(advice, "within each ttl") {
 			t.Errorf("the advice lacks the reports: %s", advice)
 		}
 
@@ -183,14 +183,14 @@ func TestPushCheckAtStart(t *testing.T) {
 // TestPushCheckManyAtOnce: all reports count, even if many arrive at once.
 func TestPushCheckManyAtOnce(t *testing.T) {
 	pushed(t, "{ttl: 1, unhealthy: 60}", func(t *testing.T, core *node.Core, _ *logtest.Log) {
-		if err := core.Report(t.Context(), "web.example.com", true); err != nil {
+		if err := core.Services.Report(t.Context(), "web.example.com", true); err != nil {
 			t.Fatal(err)
 		}
 		fail := func(n int) {
 			var all sync.WaitGroup
 			for range n {
 				all.Go(func() {
-					if err := core.Report(t.Context(), "web", false); err != nil {
+					if err := core.Services.Report(t.Context(), "web", false); err != nil {
 						t.Error(err)
 					}
 				})
@@ -220,7 +220,7 @@ func TestReportRefused(t *testing.T) {
 			{"plain", control.NotFound, "no health check of plain on this host"},
 			{"nobody", control.NotFound, "no health check of nobody on this host"},
 		} {
-			err := core.Report(t.Context(), c.name, true)
+			err := core.Services.Report(t.Context(), c.name, true)
 			if err == nil || control.KindOf(err) != c.kind || err.Error() != c.text {
 				t.Errorf("%s: %v (%v)", c.name, err, control.KindOf(err))
 			}
@@ -231,7 +231,7 @@ func TestReportRefused(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		// The result does not matter, but the call must return.
-		_ = core.Report(ctx, "web", true)
+		_ = core.Services.Report(ctx, "web", true)
 	})
 }
 
@@ -269,7 +269,7 @@ func TestPushCheckReload(t *testing.T) {
 
 		reload("{script: tcp_check 80, healthy: 1}")
 		expect(true, "a script")
-		if err := core.Report(t.Context(), "web", false); control.KindOf(err) != control.Conflict {
+		if err := core.Services.Report(t.Context(), "web", false); control.KindOf(err) != control.Conflict {
 			t.Errorf("reported to a script: %v", err)
 		}
 		reload("{ttl: 10, unhealthy: 1}")
@@ -280,7 +280,7 @@ func TestPushCheckReload(t *testing.T) {
 		reload("")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := core.Report(ctx, "web", true); control.KindOf(err) != control.NotFound {
+		if err := core.Services.Report(ctx, "web", true); control.KindOf(err) != control.NotFound {
 			t.Errorf("reported to no check: %v", err)
 		}
 	})

@@ -41,8 +41,8 @@ var errNotRunning = errors.New("the node does not run")
 // Reload may be called from several goroutines. During the start it waits until all parts run, so that no request is lost. It
 // returns an error while Run ends.
 func (c *Core) Reload(load func() (*config.Config, error)) error {
-	c.Reloads.Add(1)
-	defer c.Reloads.Add(-1)
+	c.Local.Reloads.Add(1)
+	defer c.Local.Reloads.Add(-1)
 	<-c.started
 	c.reloading.Lock()
 	defer c.reloading.Unlock()

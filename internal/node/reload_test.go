@@ -30,7 +30,7 @@ func reload(t *testing.T, h *sim.Host, edit func(*config.Config)) {
 
 func addByHand(t *testing.T, h *sim.Host, name string, ttl uint32) {
 	t.Helper()
-	if _, err := h.Core().AddRecords(t.Context(), []control.RecordSpec{{Name: name, TTL: ttl, Priority: catalog.Master, Weight: 100}}); err != nil {
+	if _, err := h.Core().Services.AddRecords(t.Context(), []control.RecordSpec{{Name: name, TTL: ttl, Priority: catalog.Master, Weight: 100}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -144,12 +144,12 @@ func TestReloadKeepsCommands(t *testing.T) {
 		reload(t, h, with(alias("file", 60), alias("deleted", 60), alias("changed", 60)))
 		addByHand(t, h, "hand", 5)
 		addByHand(t, h, "changed", 5)
-		if err := h.Core().DeleteRecords(t.Context(), []string{"deleted"}); err != nil {
+		if err := h.Core().Services.DeleteRecords(t.Context(), []string{"deleted"}); err != nil {
 			t.Fatal(err)
 		}
 		reload(t, h, func(cfg *config.Config) { cfg.MaxIPNum = 3 })
 		expect("the file did not change", "file 60 hand 5 deleted none changed 5")
-		if f := h.Core().Problems(t.Context()); len(f) != 1 || !strings.Contains(f[0].Remedy, "mrkmctl add deleted,60,master,100.") {
+		if f := h.Core().Survey.Problems(t.Context()); len(f) != 1 || !strings.Contains(f[0].Remedy, "mrkmctl add deleted,60,master,100.") {
 			t.Errorf("nobody learns how to undo mrkmctl delete: %+v", f)
 		}
 		reload(t, h, with(alias("file", 60), alias("deleted", 61), alias("changed", 62), alias("hand", 63)))
@@ -323,7 +323,7 @@ func TestDoubt(t *testing.T) {
 		const problem = "server-01 keeps its previous configuration: murakumo.yml:3:1: prot: unknown key"
 		for _, err := range []error{errors.New("murakumo.yml:3:1: prot: unknown key"), nil} {
 			c.Hosts[0].Core().Doubt(err)
-			found, err2 := c.Hosts[1].Core().Doctor(t.Context())
+			found, err2 := c.Hosts[1].Core().Survey.Doctor(t.Context())
 			if err2 != nil || strings.Contains(found.Text(), problem) != (err != nil) {
 				t.Errorf("%v: doctor: %v\n%s", err, err2, found.Text())
 			}
@@ -353,7 +353,7 @@ func TestReloadNeedsRestart(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		const waiting = "server-01 still uses the earlier port, host, socket, working-dir, gossip-port: "
-		if found, err := c.Hosts[1].Core().Doctor(t.Context()); err != nil || !strings.Contains(found.Text(), waiting) {
+		if found, err := c.Hosts[1].Core().Survey.Doctor(t.Context()); err != nil || !strings.Contains(found.Text(), waiting) {
 			t.Errorf("doctor: %v\n%s\nwant %q", err, found.Text(), waiting)
 		}
 		// The state is still where it was.

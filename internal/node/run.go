@@ -93,7 +93,7 @@ func (c *Core) Run(ctx context.Context, serve func(context.Context) error) error
 	select {
 	case <-ctx.Done():
 		if keep = c.keeps(); !keep {
-			c.PrepareStop(c.groups[acts].ctx) // while a failure still causes a takeover
+			c.moves.PrepareStop(c.groups[acts].ctx) // while a failure still causes a takeover
 		}
 	case <-c.removed:
 		end = ErrRemoved

@@ -180,7 +180,7 @@ func (n *testNode) logged(times int, line string) {
 
 // problems returns those of the node's parts, except that the other initial node is missing.
 func (n *testNode) problems() []problem.Problem {
-	return slices.DeleteFunc(n.Parts(), func(p problem.Problem) bool { return p.Code == problem.InitialNode.Code })
+	return slices.DeleteFunc(n.Local.Parts(), func(p problem.Problem) bool { return p.Code == problem.InitialNode.Code })
 }
 
 // twoLooks is a little longer than two checks of the files.
@@ -280,7 +280,7 @@ func TestStaticCheck(t *testing.T) {
 		n.want("the first result decides", "rds=10.0.9.9/inactive/checked")
 		n.reload("alias: other\n")
 		n.want("all gone", "other=10.0.0.1/alias")
-		if err := n.Report(t.Context(), "rds", true); control.KindOf(err) != control.NotFound {
+		if err := n.Services.Report(t.Context(), "rds", true); control.KindOf(err) != control.NotFound {
 			t.Errorf("the check is still there: %v", err)
 		}
 	})
@@ -292,10 +292,10 @@ func TestStaticPendingCheck(t *testing.T) {
 		n.want("before the first report", "rds=10.0.9.9/inactive")
 		time.Sleep(31 * time.Second)
 		n.want("a missing report is a result", "rds=10.0.9.9/inactive/checked")
-		if err := n.Report(t.Context(), "rds", true); err != nil {
+		if err := n.Services.Report(t.Context(), "rds", true); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.Report(t.Context(), "rds", true); err != nil {
+		if err := n.Services.Report(t.Context(), "rds", true); err != nil {
 			t.Fatal(err)
 		}
 		n.want("two successes", "rds=10.0.9.9/checked")
@@ -307,10 +307,10 @@ func TestStaticPendingCheck(t *testing.T) {
 func TestStaticByHand(t *testing.T) {
 	alone(t, "static: [10.0.9.9 rds, %d/hosts]\n", func(t *testing.T, n *testNode) {
 		add := func(name string) error {
-			_, err := n.AddRecords(t.Context(), []control.RecordSpec{{Name: name, TTL: 60, Priority: catalog.Master, Weight: 100}})
+			_, err := n.Services.AddRecords(t.Context(), []control.RecordSpec{{Name: name, TTL: 60, Priority: catalog.Master, Weight: 100}})
 			return err
 		}
-		for what, err := range map[string]error{"add": add("rds"), "add whole": add("rds.example.com"), "delete": n.DeleteRecords(t.Context(), []string{"rds"})} {
+		for what, err := range map[string]error{"add": add("rds"), "add whole": add("rds.example.com"), "delete": n.Services.DeleteRecords(t.Context(), []string{"rds"})} {
 			if control.KindOf(err) != control.Conflict || !strings.Contains(err.Error(), "rds is a static name") {
 				t.Errorf("%s: %v", what, err)
 			}
@@ -328,7 +328,7 @@ func TestStaticByHand(t *testing.T) {
 		write(t, filepath.Join(n.dir, "hosts"), "10.0.9.10 nas disk\n10.0.9.11 server-1\n10.0.0.1 server-1 nas\n10.0.9.12 more\n")
 		time.Sleep(twoLooks)
 		n.logged(4, "static name left out") // logged before
-		if err := n.DeleteRecords(t.Context(), []string{"nas"}); err != nil {
+		if err := n.Services.DeleteRecords(t.Context(), []string{"nas"}); err != nil {
 			t.Fatal(err)
 		}
 		n.want("the alias is deleted", "disk=10.0.9.10 more=10.0.9.12 nas=10.0.0.1 nas=10.0.9.10 rds=10.0.9.9")
@@ -344,7 +344,7 @@ func TestStaticMaxRecords(t *testing.T) {
 		n.want("too many", "a=10.0.9.10 b=10.0.9.10 db=10.0.0.1/alias rds=10.0.9.9")
 		n.logged(1, `too many static names, the last are left out: raise max-records on every host" omitted=2`)
 		problemtest.Want(t, n.problems, "names-omitted the last 2")
-		if _, err := n.AddRecords(t.Context(), []control.RecordSpec{{Name: "web", TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
+		if _, err := n.Services.AddRecords(t.Context(), []control.RecordSpec{{Name: "web", TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
 			t.Fatal(err)
 		}
 		n.want("an alias more", "a=10.0.9.10 db=10.0.0.1/alias rds=10.0.9.9 web=10.0.0.1/alias")
@@ -371,7 +371,7 @@ func TestStaticBeyondMaxRecords(t *testing.T) {
 		n.want("as many as there is room for", "n0=10.0.9.10 n1=10.0.9.10 n2=10.0.9.10 n3=10.0.9.10")
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		if _, err := n.AddRecords(t.Context(), []control.RecordSpec{{Name: "web", TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
+		if _, err := n.Services.AddRecords(t.Context(), []control.RecordSpec{{Name: "web", TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
 			t.Fatal(err)
 		}
 		runtime.ReadMemStats(&after)

@@ -52,12 +52,12 @@ func TestRestartWithWrongKey(t *testing.T) {
 	awaitText(t, func() string { return ask("udp", port) }, "NOERROR")
 	awaitText(t, func() string { return ask("tcp-tls", tlsPort) }, "!NOERROR")
 	history := func() string {
-		h, _ := n.History(t.Context(), "server-01", begin)
+		h, _ := n.Past.History(t.Context(), "server-01", begin)
 		return h.Text()
 	}
 	awaitText(t, history, "DNS on server-01 is degraded")
 	awaitText(t, func() string { // the history keeps no degraded time of under a second
-		h, _ := n.History(t.Context(), "server-01", begin)
+		h, _ := n.Past.History(t.Context(), "server-01", begin)
 		return fmt.Sprint(slices.ContainsFunc(h.Incidents, func(i why.Incident) bool { return i.Degraded > 2 }))
 	}, "true")
 

@@ -16,7 +16,7 @@ import (
 
 // whyUnbound returns where the server of an alias may listen instead of the tested port, or nil.
 func (c *Core) whyUnbound(d config.Duty) problem.Faults {
-	if c.Simulated {
+	if c.Local.Simulated {
 		return nil
 	}
 	if faults := c.dnsElsewhere(d); faults.Any() {
@@ -48,7 +48,7 @@ func closedTarget(d config.Duty, isClosed func(netip.AddrPort) bool) (at netip.A
 func (c *Core) dnsElsewhere(d config.Duty) problem.Faults {
 	cfg := c.config()
 	at, isUnbound := cfg.UnboundDNSTarget(d)
-	if !isUnbound || c.HasDNSPort == nil || !c.HasDNSPort() || !ports.IsClosed(at) {
+	if !isUnbound || c.Local.HasDNSPort == nil || !c.Local.HasDNSPort() || !ports.IsClosed(at) {
 		return nil
 	}
 	var bound []string

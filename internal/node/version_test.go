@@ -32,7 +32,7 @@ func TestForgedVersionInState(t *testing.T) {
 			}
 			h.Start()
 			name := fmt.Sprintf("new-%d", i)
-			if _, err := h.Core().AddRecords(t.Context(), []control.RecordSpec{{Name: name, TTL: 30, Priority: catalog.Master, Weight: 7}}); err != nil {
+			if _, err := h.Core().Services.AddRecords(t.Context(), []control.RecordSpec{{Name: name, TTL: 30, Priority: catalog.Master, Weight: 7}}); err != nil {
 				t.Fatal(err)
 			}
 			c.Within(20*time.Second, "the peer has the new record", func() string {

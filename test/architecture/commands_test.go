@@ -103,7 +103,7 @@ func TestCommandsOfTexts(t *testing.T) {
 	}
 	// The programs for clouds read only their own flags and environment, the routes of the kernel, and the cloud.
 	exempt := regexp.MustCompile(`_test\.go$|/testkit/|/[a-z0-9]+test/|/internal/ec2/|/murakumo-ec2/`)
-	ofAnyService := regexp.MustCompile(`/internal/report/|/operate/(orders|move|prepare)\.go$`)
+	ofAnyService := regexp.MustCompile(`/internal/report/|/orders/(orders|holds|drain|freeze|confirm|move|prepare)\.go$`)
 	check := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || exempt.MatchString(path) {
 			return err

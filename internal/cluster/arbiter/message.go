@@ -2,6 +2,7 @@ package arbiter
 
 import (
 	"encoding/json"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -88,6 +89,16 @@ func (s VoterState) Votes() bool { return s.Problem == "" }
 // KnowsMore reports whether a recovery should begin with this voter, and not with another one.
 func (s VoterState) KnowsMore(than VoterState) bool {
 	return s.End.compare(than.End) > 0
+}
+
+// KnowsMost returns the voter with which a recovery should begin. It can have another address than the others have stored.
+func KnowsMost(answers map[netip.Addr]VoterState) (best netip.Addr) {
+	for _, at := range slices.SortedFunc(maps.Keys(answers), netip.Addr.Compare) {
+		if !best.IsValid() || answers[at].KnowsMore(answers[best]) {
+			best = at
+		}
+	}
+	return best
 }
 
 // Voting returns the hosts that vote, as those know that answered. After a change of the configuration, other hosts vote than it

@@ -113,3 +113,16 @@ func originsOf(v *catalog.View, h Host) []catalog.Entry {
 		return e.Owner != h.Address || e.Priority != catalog.Origin
 	})
 }
+
+// HostsOf returns the hosts of candidates.
+func HostsOf(all []Candidate) (hosts []Host) {
+	for _, c := range all {
+		hosts = append(hosts, c.Host)
+	}
+	return hosts
+}
+
+// Except returns the hosts that are not in the second list.
+func Except(all, some []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(all), func(h netip.Addr) bool { return slices.Contains(some, h) })
+}

@@ -228,6 +228,9 @@ func RoleOf(r catalog.Record) Role {
 	return Inactive
 }
 
+// IsActive reports whether the host is alive and active.
+func (c Candidate) IsActive() bool { return c.IsAlive() && c.Role == Active }
+
 // HasDuty reports whether the host is alive, and is active or about to be.
 func (c Candidate) HasDuty() bool { return c.IsAlive() && (c.Role == Active || c.Role == Starting) }
 

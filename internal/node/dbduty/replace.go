@@ -11,7 +11,7 @@ import (
 	"murakumo/internal/report/journal"
 )
 
-// This file has the part of one host in mrkmctl adopt --replace. Package operate leads through it.
+// This file has the part of one host in mrkmctl adopt --replace. Package dborders leads through it.
 
 // AwaitServer returns the state after a new poll of the running server, or after a few seconds. The
 // operator may have started the server with other data a moment ago.

@@ -44,7 +44,7 @@ var (
 	DatabasesRequest = call.Declare[call.Nothing, map[string]*why.Database]("databases", call.Relayable)
 
 	// FactsRequest returns all that a host knows of itself without measuring. Its handler is in
-	// package operate, which knows all parts of a node.
+	// package survey, which knows all parts of a node.
 	FactsRequest = call.Declare[call.Nothing, doctor.Facts]("facts", call.Relayable)
 )
 

@@ -34,7 +34,7 @@ func TestAlertsOfScrapes(t *testing.T) {
 		}
 		// Many sites give each host labels of its own, such as its zone, or scrape the hosts of one cluster with several jobs.
 		target := fmt.Sprintf(`cluster=%q,job="job-%d",instance="host-%[2]d",zone="zone-%[2]d"`, host.cluster, i)
-		for line := range strings.Lines(scrape(t, New(n, journal.New(journal.Options{})))) {
+		for line := range strings.Lines(scrape(t, New(n, n, journal.New(journal.Options{})))) {
 			if !strings.HasPrefix(line, "murakumo_") {
 				continue
 			}

@@ -31,7 +31,8 @@ func (n replicaNode) Assess(context.Context) doctor.Assessment {
 func TestReplicaOfAnotherTool(t *testing.T) {
 	record := catalog.Record{Name: "web", Addr: self, Priority: catalog.Master, Weight: 1, Duty: catalog.DutyInactive}.WithCandidate(replica)
 	for passes, healthy := range map[bool]string{true: "1", false: "0"} {
-		text := scrape(t, New(replicaNode{newFakeNode(t, record), passes}, journal.New(journal.Options{})))
+		node := replicaNode{newFakeNode(t, record), passes}
+		text := scrape(t, New(node, node, journal.New(journal.Options{})))
 		for _, want := range []string{`murakumo_alias_healthy{alias="web"} ` + healthy, `murakumo_alias_standby_nodes{alias="web"} 1`} {
 			if !strings.Contains(text, want) {
 				t.Errorf("the other host passes: %v, and %s is missing", passes, want)

@@ -40,9 +40,13 @@ type Node interface {
 	OwnDatabases() map[string]*why.Database
 	// Ignored is how many names hosts publish although they belong to others.
 	Ignored() int
+	Version() string
+}
+
+// Survey finds out what is the case in the cluster now. Each scrape calls it.
+type Survey interface {
 	// Assess returns what is wrong with the cluster. It takes half a second at most.
 	Assess(ctx context.Context) doctor.Assessment
-	Version() string
 }
 
 // Metrics collects the metrics of a node.
@@ -59,7 +63,7 @@ type Metrics struct {
 }
 
 // New returns the metrics of a node. Entries of its journal are counted from now on.
-func New(n Node, j *journal.Journal) *Metrics {
+func New(n Node, survey Survey, j *journal.Journal) *Metrics {
 	m := &Metrics{
 		node: n, registry: prometheus.NewRegistry(), aliases: map[string]bool{},
 		transitions: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -90,7 +94,7 @@ func New(n Node, j *journal.Journal) *Metrics {
 		m.members.WithLabelValues(string(change))
 	}
 	m.registry.MustRegister(
-		m.transitions, m.losses, m.hooks, m.members, m.hookSeconds, m.reloaded, m.reloadedAt, collector{n},
+		m.transitions, m.losses, m.hooks, m.members, m.hookSeconds, m.reloaded, m.reloadedAt, collector{n, survey},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
 	j.Follow(m.note)
@@ -160,7 +164,10 @@ func (m *Metrics) alias(name string) string {
 }
 
 // collector has the metrics that are read when they are asked for.
-type collector struct{ Node }
+type collector struct {
+	Node
+	survey Survey
+}
 
 // metric describes one of them.
 func metric(name, help string, labels ...string) *prometheus.Desc {
@@ -228,7 +235,7 @@ func (c collector) Describe(chan<- *prometheus.Desc) {}
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s := sender(ch)
 	s.gauge(buildInfo, 1, c.Version(), runtime.Version())
-	a := c.Assess(context.Background())
+	a := c.survey.Assess(context.Background())
 	outages := a.Outages()
 	s.findings(a.All(), outages)
 	s.states(a, outages)

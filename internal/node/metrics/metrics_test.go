@@ -110,7 +110,7 @@ func TestMetrics(t *testing.T) {
 		problem.ServiceDown.With(problem.OfAlias{Alias: "mysql"}), problem.DiskFull.With(problem.Space{Directory: "/a"}), problem.DiskFull.With(problem.Space{Directory: "/b"}),
 	}
 	j := journal.New(journal.Options{})
-	m := New(n, j)
+	m := New(n, n, j)
 	for _, e := range []journal.Entry{
 		{Event: journal.Unhealthy, Alias: "web"},
 		{Event: journal.HookEnded, Alias: "mysql", Status: "active", Outcome: "failed", Seconds: 0.2},
@@ -179,7 +179,7 @@ func TestBoundedSeries(t *testing.T) {
 		n.proxies = append(n.proxies, control.Proxy{Name: fmt.Sprint(i)})
 	}
 	j := journal.New(journal.Options{})
-	m := New(n, j)
+	m := New(n, n, j)
 	for _, r := range records {
 		j.Add(journal.Entry{Event: journal.Healthy, Alias: r.Name})
 	}

@@ -32,7 +32,8 @@ func withEverySeries(t *testing.T) *Metrics {
 	n := newFakeNode(t, mysql)
 	n.problems = []problem.Problem{problem.DiskFull.With(problem.Space{Directory: "/a"}).Because(problem.Faults{{Code: "data-disk-full"}})}
 	j := journal.New(journal.Options{})
-	m := New(drainedNode{n}, j)
+	node := drainedNode{n}
+	m := New(node, node, j)
 	j.Add(journal.Entry{Event: journal.Healthy, Alias: "mysql"})
 	j.Add(journal.Entry{Event: journal.HookEnded, Alias: "mysql"})
 	m.begin()

@@ -29,7 +29,8 @@ func (n standbyNode) Assess(context.Context) doctor.Assessment {
 }
 
 func scrapeStandby(t *testing.T, active doctor.Host) string {
-	return scrape(t, New(standbyNode{newFakeNode(t), active}, journal.New(journal.Options{})))
+	node := standbyNode{newFakeNode(t), active}
+	return scrape(t, New(node, node, journal.New(journal.Options{})))
 }
 
 // One series with the state up cancels MurakumoOutage, so a host must not guess it.

@@ -99,7 +99,7 @@ type tab struct{ *browser.Browser }
 // open shows the page of a scene with the headers of a daemon. The page may report no error, and ask no other server.
 func (b tab) open(t *testing.T, s *scene, fragment string) {
 	web := newServer()
-	web.Node, web.Allow = s, func() []netip.Prefix { return nil }
+	web.Node, web.Allow = partsOf(s), func() []netip.Prefix { return nil }
 	server := httptest.NewServer(web.Handler())
 	b.Errors, b.Requests = nil, nil
 	b.Screen(t, browser.Desk)

@@ -22,16 +22,31 @@ import (
 //go:embed page
 var files embed.FS
 
-// Node is what the page shows. Methods without a context do not block.
-type Node interface {
-	control.StatusSource
+// Node has the parts of a node that the page shows.
+type Node struct {
+	Daemon Daemon
+	Survey Survey
+	Past   Past
+}
+
+// Daemon is the running daemon. Its methods do not block.
+type Daemon interface {
 	View() *catalog.View
 	Proxies() []control.Proxy
 	Version() string
-	Why(ctx context.Context, alias string) (why.Answer, error)
-	Chronicle(ctx context.Context) why.Chronicle
+}
+
+// Survey finds out what is the case in the cluster now.
+type Survey interface {
+	control.StatusSource
 	// Survey makes all hosts measure, and asks no cloud.
 	Survey(ctx context.Context) (doctor.Diagnosis, error)
+}
+
+// Past explains what happened.
+type Past interface {
+	Why(ctx context.Context, alias string) (why.Answer, error)
+	Chronicle(ctx context.Context) why.Chronicle
 }
 
 const (
@@ -127,7 +142,7 @@ func (p *pages) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
 	for next := refresh; ; {
-		view := p.node.View()
+		view := p.node.Daemon.View()
 		data := p.state.get(0, func() []byte { return encode(stateOf(context.WithoutCancel(r.Context()), p.node)) })
 		_ = out.SetWriteDeadline(time.Now().Add(readTimeout))
 		if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil || out.Flush() != nil {
@@ -147,7 +162,7 @@ func (p *pages) events(w http.ResponseWriter, r *http.Request) {
 // past returns what happened on all hosts.
 func (p *pages) past(r *http.Request) document {
 	return p.chronicle.get(chronicleKept, func() document {
-		if c := p.node.Chronicle(context.WithoutCancel(r.Context())); c.Made != p.chronicle.result.Made {
+		if c := p.node.Past.Chronicle(context.WithoutCancel(r.Context())); c.Made != p.chronicle.result.Made {
 			return document{c, encode(c)}
 		}
 		return p.chronicle.result
@@ -184,7 +199,7 @@ func sendText(w http.ResponseWriter, text string) {
 // table sends what mrkmctl list prints.
 func (p *pages) table(w http.ResponseWriter, r *http.Request) {
 	sendText(w, p.records.get(0, func() string {
-		return control.TableText(control.WithDatabases(control.Table(p.node.View()), p.node.Databases(context.WithoutCancel(r.Context()))))
+		return control.TableText(control.WithDatabases(control.Table(p.node.Daemon.View()), p.node.Survey.Databases(context.WithoutCancel(r.Context()))))
 	}))
 }
 
@@ -192,7 +207,7 @@ func (p *pages) table(w http.ResponseWriter, r *http.Request) {
 func (p *pages) why(w http.ResponseWriter, r *http.Request) {
 	name := r.FormValue("alias")
 	e, err := p.explanation.about(r.Context(), name, 0, func() explanation {
-		answer, err := p.node.Why(context.WithoutCancel(r.Context()), name)
+		answer, err := p.node.Past.Why(context.WithoutCancel(r.Context()), name)
 		return explanation{answer.Text(time.Now()), err}
 	})
 	if err = cmp.Or(err, e.err); err != nil {
@@ -205,7 +220,7 @@ func (p *pages) why(w http.ResponseWriter, r *http.Request) {
 // measure makes all hosts measure, unless they have just done so.
 func (p *pages) measure(ctx context.Context) diagnosis {
 	return p.diagnosis.get(diagnosisKept, func() diagnosis {
-		found, err := p.node.Survey(context.WithoutCancel(ctx))
+		found, err := p.node.Survey.Survey(context.WithoutCancel(ctx))
 		if err != nil {
 			return diagnosis{Error: err.Error()}
 		}

@@ -33,6 +33,15 @@ type fakeNode struct{ *catalog.Catalog }
 // reason is what an operator, or somebody with the key, can give as a reason.
 const reason = "<script>alert(1)</script> \x1b[31m\u202eexe"
 
+// wholeNode is a fake that plays all parts of a node.
+type wholeNode interface {
+	Daemon
+	Survey
+	Past
+}
+
+func partsOf(n wholeNode) Node { return Node{Daemon: n, Survey: n, Past: n} }
+
 func (fakeNode) Proxies() []control.Proxy { return nil }
 func (fakeNode) Version() string          { return "1.2.3" }
 func (n fakeNode) Assess(context.Context) doctor.Assessment {
@@ -102,7 +111,7 @@ func (p pipes) get(path string) net.Conn {
 // The page shows the roles of a database, and its lag in whole seconds: a reader would lose the selection otherwise.
 func TestDatabases(t *testing.T) {
 	n := nodeWith(t, self, catalog.Record{Name: "db"})
-	if got := stateOf(t.Context(), n).Services[0].Nodes[0].Database; got != "replica, 12 s behind" {
+	if got := stateOf(t.Context(), partsOf(n)).Services[0].Nodes[0].Database; got != "replica, 12 s behind" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -116,7 +125,7 @@ func TestHosts(t *testing.T) {
 		n.SetStatus(other, status, time.Now())
 	}
 	var got []string
-	for _, h := range stateOf(t.Context(), n).Hosts {
+	for _, h := range stateOf(t.Context(), partsOf(n)).Hosts {
 		got = append(got, h.Name+" "+h.Status)
 	}
 	if want := []string{"db-2 dead", "db-0 stopped", "db-1 alive", "server-01 alive"}; !slices.Equal(got, want) {
@@ -128,7 +137,7 @@ func TestHosts(t *testing.T) {
 func TestBrowserThatReadsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := newServer(), make(pipes)
-		s.Node = nodeWith(t, self, catalog.Record{Name: "www", Active: true})
+		s.Node = partsOf(nodeWith(t, self, catalog.Record{Name: "www", Active: true}))
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- s.serve(ctx, l) }()
@@ -173,7 +182,7 @@ func (n countingNode) Chronicle(context.Context) why.Chronicle {
 func TestChronicleIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, sent, edition := 0, 0, ""
-		p := newPages(countingNode{asked: &asked})
+		p := newPages(partsOf(countingNode{asked: &asked}))
 		for range 600 {
 			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/timeline", nil)
 			r.Header.Set("If-None-Match", edition)
@@ -210,7 +219,7 @@ func TestQuestionsAreShared(t *testing.T) {
 	for path, most := range map[string]int32{"/why?alias=db&%d": 2, "/table?%d": 2, "/why?alias=db%d": maxStreams} {
 		synctest.Test(t, func(t *testing.T) {
 			n, mux := slowNode{nodeWith(t, self), new(atomic.Int32)}, http.NewServeMux()
-			newPages(n).handle(mux)
+			newPages(partsOf(n)).handle(mux)
 			var pages sync.WaitGroup
 			for i := range maxStreams {
 				pages.Go(func() {

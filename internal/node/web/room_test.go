@@ -133,7 +133,7 @@ func TestProbesThatHaveArrived(t *testing.T) {
 		fmt.Fprint(probes[i], probe+"\r\n\r\n")
 	}
 	s, complete := newServer(), make(chan struct{})
-	s.Node, s.Complete = nodeWith(t, self, catalog.Record{Name: "www", Active: true}), complete
+	s.Node, s.Complete = partsOf(nodeWith(t, self, catalog.Record{Name: "www", Active: true})), complete
 	s.Allow, s.Failing = func() []netip.Prefix { return nil }, func(string) bool { return false }
 	ctx, cancel := context.WithCancel(t.Context())
 	var serving sync.WaitGroup

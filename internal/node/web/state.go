@@ -107,8 +107,8 @@ type node struct {
 
 // stateOf returns what the page shows now.
 func stateOf(ctx context.Context, n Node) state {
-	a, databases := control.AskForStatus(ctx, n)
-	s := state{Version: n.Version(), Problems: a.Findings(), Services: []service{}, Proxies: append([]control.Proxy{}, n.Proxies()...)}
+	a, databases := control.AskForStatus(ctx, n.Survey)
+	s := state{Version: n.Daemon.Version(), Problems: a.Findings(), Services: []service{}, Proxies: append([]control.Proxy{}, n.Daemon.Proxies()...)}
 	s.Now, s.Verdict, s.Listeners = time.Now(), a.Verdict(), listenersOf(a)
 	var remedies []string
 	for _, f := range slices.Concat(s.Verdict.Causes, s.Problems) {
@@ -116,7 +116,7 @@ func stateOf(ctx context.Context, n Node) state {
 	}
 	s.Commands = terminal.Commands(remedies...)
 	s.Zone, s.Offset = s.Now.Zone()
-	voters := a.Member(n.View().Self()).Facts.Voters
+	voters := a.Member(n.Daemon.View().Self()).Facts.Voters
 	for _, h := range a.Hosts {
 		m := a.Member(h.Address)
 		s.Hosts = append(s.Hosts, host{h.Address, h.Own, h.Label(), h.Site, h.Word(), m.Heard, h.Since, slices.Contains(voters, h.Address), m.Facts.Version, m.Facts.Hearing})

@@ -40,7 +40,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request, q statusQuestion
 	}
 	// Without the records of its peers, a backup would take itself for the best host.
 	<-s.Complete
-	code, text := probeStatus(s.Node.View(), q, name, s.Failing(name))
+	code, text := probeStatus(s.Node.Daemon.View(), q, name, s.Failing(name))
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(code)
 	fmt.Fprintln(w, text)

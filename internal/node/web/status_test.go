@@ -110,7 +110,7 @@ func (p closingPipes) Close() error { p.close(); return nil }
 
 func newProbed(t *testing.T, metrics http.HandlerFunc) *probed {
 	p := &probed{Server: newServer(), complete: make(chan struct{}), ended: make(chan error, 1)}
-	p.Node = nodeWith(t, self, catalog.Record{Name: "www", Active: true}, catalog.Record{Name: "down"}, catalog.Record{Name: "server-01", Priority: catalog.Origin})
+	p.Node = partsOf(nodeWith(t, self, catalog.Record{Name: "www", Active: true}, catalog.Record{Name: "down"}, catalog.Record{Name: "server-01", Priority: catalog.Origin}))
 	p.Complete, p.Failing, p.Metrics = p.complete, func(string) bool { return false }, metrics
 	p.listener.pipes = make(pipes)
 	p.listener.closed, p.listener.close = context.WithCancel(context.Background())

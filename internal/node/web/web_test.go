@@ -91,7 +91,7 @@ func TestAddress(t *testing.T) { // Run ends when its context does, also without
 // runs no script but its own.
 func TestTextOfOthers(t *testing.T) {
 	s := newServer()
-	s.Node = nodeWith(t, self, catalog.Record{Name: "www", Active: true})
+	s.Node = partsOf(nodeWith(t, self, catalog.Record{Name: "www", Active: true}))
 	h := s.Handler()
 	for path, kind := range map[string]string{
 		"/": "text/html; charset=utf-8", "/page.js": "text/javascript; charset=utf-8", "/style.css": "text/css; charset=utf-8",
@@ -122,7 +122,7 @@ func TestTextOfOthers(t *testing.T) {
 			t.Errorf("%s has the reason: %v", path, written)
 		}
 	}
-	if text := s.Node.Chronicle(t.Context()).Incidents[0].Title; strings.ContainsAny(text, "\x1b\u202e") {
+	if text := s.Node.Past.Chronicle(t.Context()).Incidents[0].Title; strings.ContainsAny(text, "\x1b\u202e") {
 		t.Errorf("the timeline: %q", text)
 	}
 }
@@ -130,7 +130,7 @@ func TestTextOfOthers(t *testing.T) {
 // Any page that an administrator visits could make all hosts measure.
 func TestForeignPages(t *testing.T) {
 	s := newServer()
-	s.Node = nodeWith(t, self)
+	s.Node = partsOf(nodeWith(t, self))
 	h := s.Handler()
 	for _, c := range []struct {
 		path, site, mode string
@@ -238,7 +238,7 @@ func TestRefusedClientsTakeNoConnection(t *testing.T) {
 // Everybody may read without a login, and no request can change anything.
 func TestOnlyReading(t *testing.T) {
 	s := newServer()
-	s.Node, s.Allow = nodeWith(t, self), func() []netip.Prefix { return nil }
+	s.Node, s.Allow = partsOf(nodeWith(t, self)), func() []netip.Prefix { return nil }
 	h := s.Handler()
 	for _, path := range []string{"/", "/metrics", "/table", "/doctor", "/timeline"} {
 		for method, want := range map[string]int{"GET": 200, "POST": 405, "PUT": 405, "PATCH": 405, "DELETE": 405} {

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"time"
@@ -10,90 +9,6 @@ import (
 	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/why"
 )
-
-// Node is the daemon as the API sees it. Many requests call its methods at once.
-//
-// Methods with a context have 20 seconds, except RunCheck, and return soon after ctx
-// ends. Errors made by Errorf carry their kind; any other error counts as Internal.
-type Node interface {
-	Operator
-	// View returns the current table. Every request and every event calls it, so it
-	// must not block.
-	View() *catalog.View
-	// AddRecords adds or updates records of this node, one per address of the host for
-	// each spec, and returns them as published. It applies all specs or none. Names are
-	// lower case and valid but may include the domain. The origin keeps its priority.
-	AddRecords(ctx context.Context, specs []RecordSpec) ([]catalog.Record, error)
-	// DeleteRecords removes these aliases, all or none. An unknown name is NotFound, the
-	// origin is a Conflict.
-	DeleteRecords(ctx context.Context, names []string) error
-	// AddNodes joins hosts, each an address or a name with an optional port. It tries
-	// all of them; the error names those that failed.
-	AddNodes(ctx context.Context, hosts []string) error
-	// DeleteNodes removes hosts from the cluster, alive or dead.
-	DeleteNodes(ctx context.Context, hosts []string) error
-	// Endings returns the aliases that lose their active host if these hosts are removed.
-	Endings(ctx context.Context, hosts []string) []Ending
-	// ClearDead makes all nodes forget those that are dead, left or removed, and returns
-	// how many there were.
-	ClearDead(ctx context.Context) (int, error)
-
-	// Checks returns the health checks of this node, in the order of the file.
-	Checks() []Check
-	// RunCheck runs a health check now, outside its schedule, and changes no state. An
-	// unhealthy result is not an error. It returns after the check's own timeout at the
-	// latest, or soon after ctx ends.
-	RunCheck(ctx context.Context, name string) (CheckResult, error)
-	// Report passes on the result that an application reports for the service behind an
-	// alias. It returns when the check has processed the result.
-	Report(ctx context.Context, name string, success bool) error
-	// RunHook forgets that hooks of an alias with one active node failed on this one. An active
-	// node runs on-activate again, another one on-inactivate, if it failed. RunHook returns when
-	// the hook has started.
-	RunHook(ctx context.Context, name string) error
-
-	// Arbiter returns what the voters know of the leases of exclusive aliases.
-	Arbiter(ctx context.Context) (Arbiter, error)
-	// ReplaceVoter makes one host a voter in place of another one.
-	ReplaceVoter(ctx context.Context, old, next netip.Addr) error
-	// RecoverArbiter starts a new arbiter from what the voter on this host knows, because
-	// these voters are lost for good.
-	RecoverArbiter(ctx context.Context, lost []netip.Addr) error
-	// ReleaseLease lets every node take the lease of an alias after its usual length, because
-	// all that could are off. An operator has named those that are in the table as lost.
-	ReleaseLease(ctx context.Context, alias string, lost []netip.Addr) error
-
-	// Databases returns what the hosts have of replicated databases, by host and alias. It asks them, for half a second at
-	// most, and leaves out those that do not answer.
-	Databases(ctx context.Context) map[netip.Addr]map[string]*why.Database
-	// Promote makes this host the primary of an alias, although some hosts are lost for good.
-	Promote(ctx context.Context, alias string, lost []netip.Addr) ([]Step, error)
-	// PromoteWithout is Promote without whole sites.
-	PromoteWithout(ctx context.Context, alias string, loss Loss) ([]Step, error)
-	// OrderDatabase carries out an order about the data of an alias on this host, and returns what follows from it.
-	OrderDatabase(ctx context.Context, alias string, order DatabaseOrder) ([]Step, error)
-
-	// Attributes returns the settings of mrkmctl get, always in the same order.
-	Attributes() []Attribute
-	// SetAttribute changes a setting at once and returns it as it is now. An unknown name
-	// is NotFound, a value out of range is Invalid, and a setting that takes effect at
-	// a start is a Conflict.
-	SetAttribute(ctx context.Context, name, value string) (Attribute, error)
-	// Configuration returns the running configuration as a file that starts the same
-	// node. It includes the secrets.
-	Configuration() []byte
-	// Loaded returns the files with which the daemon runs. They include the secrets.
-	Loaded() (Loaded, error)
-	// ReloadFiles reloads the files, and notes in the journal who has changed which keys. A refusal is a Conflict.
-	ReloadFiles(ctx context.Context, r Reload) error
-
-	// Proxies returns the listeners of the load balancer, in the order of the file.
-	Proxies() []Proxy
-	// Feed carries the events that are not changes of the table.
-	Feed() *Feed
-	// Version is the version of the daemon, for the Server header.
-	Version() string
-}
 
 // Ending is an alias that loses its active host, because an operator removes that host.
 type Ending struct {

@@ -71,7 +71,7 @@ func ArbiterText(a Arbiter) string {
 }
 
 func (h *handler) arbiter(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return h.node.Arbiter(r.Context())
+	return h.node.Survey.Arbiter(r.Context())
 }
 
 // votersBody is the body of POST /v1/arbiter/voters.
@@ -88,7 +88,7 @@ func (h *handler) replaceVoter(_ http.ResponseWriter, r *http.Request) (any, err
 	if !body.Old.IsValid() || !body.New.IsValid() {
 		return nil, Errorf(Invalid, "old and new must be addresses of hosts")
 	}
-	return struct{}{}, h.node.ReplaceVoter(r.Context(), body.Old, body.New)
+	return struct{}{}, h.node.Voters.ReplaceVoter(r.Context(), body.Old, body.New)
 }
 
 // lostBody is the body of POST /v1/arbiter/recover.
@@ -113,7 +113,7 @@ func (h *handler) recoverArbiter(_ http.ResponseWriter, r *http.Request) (any, e
 	if err := readJSON(r, &body); err != nil {
 		return nil, err
 	}
-	return struct{}{}, h.node.RecoverArbiter(r.Context(), body.Lost)
+	return struct{}{}, h.node.Voters.RecoverArbiter(r.Context(), body.Lost)
 }
 
 // leaseBody is the body of POST /v1/arbiter/release.
@@ -127,7 +127,7 @@ func (h *handler) releaseLease(_ http.ResponseWriter, r *http.Request) (any, err
 	if err := readJSON(r, &body); err != nil {
 		return nil, err
 	}
-	return struct{}{}, h.node.ReleaseLease(r.Context(), body.Alias, body.Lost)
+	return struct{}{}, h.node.Voters.ReleaseLease(r.Context(), body.Alias, body.Lost)
 }
 
 // Arbiter returns what the voters know.

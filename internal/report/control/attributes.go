@@ -21,11 +21,11 @@ type attributeBody struct {
 }
 
 func (h *handler) listAttributes(http.ResponseWriter, *http.Request) (any, error) {
-	return attributesResponse{h.node.Attributes()}, nil
+	return attributesResponse{h.node.Daemon.Attributes()}, nil
 }
 
 func (h *handler) getAttribute(_ http.ResponseWriter, r *http.Request) (any, error) {
-	for _, a := range h.node.Attributes() {
+	for _, a := range h.node.Daemon.Attributes() {
 		if a.Name == r.PathValue("name") {
 			return a, nil
 		}
@@ -41,14 +41,14 @@ func (h *handler) setAttribute(_ http.ResponseWriter, r *http.Request) (any, err
 	if body.Value == nil {
 		return nil, Errorf(Invalid, "value: missing")
 	}
-	return h.node.SetAttribute(r.Context(), r.PathValue("name"), *body.Value)
+	return h.node.Daemon.SetAttribute(r.Context(), r.PathValue("name"), *body.Value)
 }
 
 // configuration responds with secrets.
 func (h *handler) configuration(w http.ResponseWriter, _ *http.Request) (any, error) {
 	w.Header().Set("Content-Type", "application/yaml")
 	w.Header().Set("Cache-Control", "no-store")
-	_, _ = w.Write(h.node.Configuration()) // fails only if the client has gone
+	_, _ = w.Write(h.node.Daemon.Configuration()) // fails only if the client has gone
 	return nil, nil
 }
 

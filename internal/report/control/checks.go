@@ -58,7 +58,7 @@ const (
 )
 
 func (h *handler) listChecks(http.ResponseWriter, *http.Request) (any, error) {
-	return checksResponse{h.node.Checks()}, nil
+	return checksResponse{h.node.Daemon.Checks()}, nil
 }
 
 func (h *handler) runCheck(w http.ResponseWriter, r *http.Request) (any, error) {
@@ -80,7 +80,7 @@ func (h *handler) runCheck(w http.ResponseWriter, r *http.Request) (any, error) 
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(maxCheckTimeout + requestTimeout))
 	ctx, cancel := h.untilShutdown(r.Context())
 	defer cancel()
-	return h.node.RunCheck(ctx, name)
+	return h.node.Services.RunCheck(ctx, name)
 }
 
 // untilShutdown returns a context that also ends when the server stops. A check that
@@ -112,7 +112,7 @@ func (h *handler) report(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if body.Result != Good && body.Result != Bad {
 		return nil, Errorf(Invalid, "verdict: expected good or bad, found %q", body.Result)
 	}
-	return unlogged{}, h.node.Report(r.Context(), name, body.Result == Good)
+	return unlogged{}, h.node.Services.Report(r.Context(), name, body.Result == Good)
 }
 
 func (h *handler) runHook(_ http.ResponseWriter, r *http.Request) (any, error) {
@@ -123,7 +123,7 @@ func (h *handler) runHook(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if err := refuseBody(r); err != nil {
 		return nil, err
 	}
-	return struct{}{}, h.node.RunHook(r.Context(), name)
+	return struct{}{}, h.node.Services.RunHook(r.Context(), name)
 }
 
 // RunHook forgets that hooks of an alias failed, see [Node].RunHook.

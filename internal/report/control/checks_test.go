@@ -19,7 +19,7 @@ import (
 
 func TestControlRequests(t *testing.T) {
 	n := newFakeNode(t)
-	h := newHandler(n, noLog)
+	h := newHandler(partsOf(n), noLog)
 	for _, c := range []struct {
 		method, target, body string
 		status               int
@@ -61,7 +61,7 @@ func TestNoRequestTakesACommand(t *testing.T) {
 	n := newFakeNode(t)
 	called := false
 	n.before = func(context.Context, string, []string) error { called = true; return nil }
-	h := newHandler(n, noLog)
+	h := newHandler(partsOf(n), noLog)
 
 	before := n.View()
 	for _, r := range []struct{ method, target, body string }{
@@ -101,7 +101,7 @@ func TestEveryRequestIsDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := newHandler(newFakeNode(t), noLog)
+	h := newHandler(partsOf(newFakeNode(t)), noLog)
 
 	var documented []string
 	for _, m := range regexp.MustCompile(`(?m)^### ([A-Z]+ /.*)$`).FindAllStringSubmatch(string(text), -1) {
@@ -174,7 +174,7 @@ func TestControlClient(t *testing.T) {
 func TestSecretsAreNotLogged(t *testing.T) {
 	var log bytes.Buffer
 	n := newFakeNode(t)
-	h := newHandler(n, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	h := newHandler(partsOf(n), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
 
 	if status, response := request(h, "GET", "/v1/configuration", ""); status != 200 || response != "auth-key: secret" {
 		t.Errorf("%d %s", status, response)
@@ -206,7 +206,7 @@ func TestCheckOutlivesDeadlines(t *testing.T) {
 		}
 		const late = maxCheckTimeout + time.Second // the daemon is busy
 		duration.Store(int64(late))
-		h := newHandler(n, noLog)
+		h := newHandler(partsOf(n), noLog)
 		start := time.Now()
 		if status, response := request(h, "POST", "/v1/checks/web/run", ""); status != 200 || time.Since(start) != late {
 			t.Errorf("%d %s after %v", status, response, time.Since(start))

@@ -36,7 +36,7 @@ func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, er
 	order := DatabaseOrder(r.PathValue("order"))
 	switch order {
 	case Adopt, CheckAdopt, Rebuild, AcceptLoss, ClearLoss, LowerPromise:
-		steps, err := h.node.OrderDatabase(r.Context(), r.PathValue("alias"), order)
+		steps, err := h.node.Databases.OrderDatabase(r.Context(), r.PathValue("alias"), order)
 		return stepsOf(steps), err
 	case Promote:
 		var loss Loss
@@ -44,13 +44,13 @@ func (h *handler) orderDatabase(_ http.ResponseWriter, r *http.Request) (any, er
 			return nil, err
 		}
 		if len(loss.Sites) > 0 {
-			steps, err := h.node.PromoteWithout(r.Context(), r.PathValue("alias"), loss)
+			steps, err := h.node.Databases.PromoteWithout(r.Context(), r.PathValue("alias"), loss)
 			return stepsOf(steps), err
 		}
 		if loss.DryRun {
 			return nil, Errorf(Invalid, "a dry run needs the name of the lost site")
 		}
-		steps, err := h.node.Promote(r.Context(), r.PathValue("alias"), loss.Hosts)
+		steps, err := h.node.Databases.Promote(r.Context(), r.PathValue("alias"), loss.Hosts)
 		return stepsOf(steps), err
 	}
 	return nil, Errorf(NotFound, "no order %s: expected adopt, check-adopt, rebuild, accept-loss, clear-loss, lower-promise or promote", order)

@@ -1,7 +1,7 @@
 // Package control is the API by which operators talk to a running daemon: HTTP
 // with JSON on a unix socket. It has the server, the client and the socket.
 //
-// The daemon implements Node and runs a Server:
+// The daemon puts its parts into a Node, and runs a Server:
 //
 //	l, err := control.Listen("/run/murakumo/murakumo.sock", log)
 //	...

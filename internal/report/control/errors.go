@@ -20,6 +20,9 @@ const (
 	Unavailable             // 504: something did not respond in time, or too many requests run at once
 )
 
+// ErrNoArbiter is returned by commands for the arbiter.
+var ErrNoArbiter = Errorf(Conflict, "no arbiter is configured: add voters in the section arbiter on all hosts")
+
 // Error is a failure with its kind. Its text is a sentence for the operator.
 type Error struct {
 	Kind Kind

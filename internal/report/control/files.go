@@ -31,7 +31,7 @@ type Reload struct {
 // loaded responds with secrets.
 func (h *handler) loaded(w http.ResponseWriter, _ *http.Request) (any, error) {
 	w.Header().Set("Cache-Control", "no-store")
-	return h.node.Loaded()
+	return h.node.Daemon.Loaded()
 }
 
 func (h *handler) reload(_ http.ResponseWriter, r *http.Request) (any, error) {
@@ -39,7 +39,7 @@ func (h *handler) reload(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if err := readJSON(r, &body); err != nil {
 		return nil, err
 	}
-	return struct{}{}, h.node.ReloadFiles(r.Context(), body)
+	return struct{}{}, h.node.Daemon.ReloadFiles(r.Context(), body)
 }
 
 // Loaded returns the files with which the daemon runs.

@@ -77,7 +77,7 @@ func newHandler(node Node, log *slog.Logger) *handler {
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Server", serverName+h.node.Version())
+	w.Header().Set("Server", serverName+h.node.Daemon.Version())
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	h.mux.ServeHTTP(w, r)
 }
@@ -175,7 +175,7 @@ func (h *handler) listRecords(_ http.ResponseWriter, r *http.Request) (any, erro
 		return nil, &Error{Invalid, err}
 	}
 	matching := []Record{}
-	for _, r := range WithDatabases(Table(h.node.View()), h.node.Databases(r.Context())) {
+	for _, r := range WithDatabases(Table(h.node.Daemon.View()), h.node.Survey.Databases(r.Context())) {
 		if phrase.Match(r) {
 			matching = append(matching, r)
 		}
@@ -192,11 +192,11 @@ func (h *handler) addRecords(_ http.ResponseWriter, r *http.Request) (any, error
 	if err != nil {
 		return nil, &Error{Invalid, err}
 	}
-	records, err := h.node.AddRecords(r.Context(), specs)
+	records, err := h.node.Services.AddRecords(r.Context(), specs)
 	if err != nil {
 		return nil, err
 	}
-	self := h.node.View().Self()
+	self := h.node.Daemon.View().Self()
 	published := []Record{}
 	for _, rec := range records {
 		published = append(published, recordOf(self, self, rec))
@@ -209,11 +209,11 @@ func (h *handler) deleteRecords(_ http.ResponseWriter, r *http.Request) (any, er
 	if err != nil {
 		return nil, &Error{Invalid, err}
 	}
-	return struct{}{}, h.node.DeleteRecords(r.Context(), names)
+	return struct{}{}, h.node.Services.DeleteRecords(r.Context(), names)
 }
 
 func (h *handler) listNodes(http.ResponseWriter, *http.Request) (any, error) {
-	return nodesResponse{Members(h.node.View())}, nil
+	return nodesResponse{Members(h.node.Daemon.View())}, nil
 }
 
 func (h *handler) addNodes(_ http.ResponseWriter, r *http.Request) (any, error) {
@@ -225,7 +225,7 @@ func (h *handler) addNodes(_ http.ResponseWriter, r *http.Request) (any, error) 
 	if err != nil {
 		return nil, &Error{Invalid, err}
 	}
-	return struct{}{}, h.node.AddNodes(r.Context(), hosts)
+	return struct{}{}, h.node.Hosts.AddNodes(r.Context(), hosts)
 }
 
 func (h *handler) deleteNodes(_ http.ResponseWriter, r *http.Request) (any, error) {
@@ -233,12 +233,12 @@ func (h *handler) deleteNodes(_ http.ResponseWriter, r *http.Request) (any, erro
 	if err != nil {
 		return nil, &Error{Invalid, err}
 	}
-	ends := h.node.Endings(r.Context(), hosts)
-	return removedResponse{ends}, h.node.DeleteNodes(r.Context(), hosts)
+	ends := h.node.Survey.Endings(r.Context(), hosts)
+	return removedResponse{ends}, h.node.Hosts.DeleteNodes(r.Context(), hosts)
 }
 
 func (h *handler) clearDead(_ http.ResponseWriter, r *http.Request) (any, error) {
-	n, err := h.node.ClearDead(r.Context())
+	n, err := h.node.Hosts.ClearDead(r.Context())
 	return deletedResponse{n}, err
 }
 

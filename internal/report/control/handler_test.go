@@ -24,7 +24,7 @@ func request(h http.Handler, method, target, body string) (status int, response 
 
 func TestRequests(t *testing.T) {
 	n := fourRecords(t)
-	h := newHandler(n, noLog)
+	h := newHandler(partsOf(n), noLog)
 	web := `{"name":"Web","ttl":0,"priority":"Backup","weight":65535}`
 	db := `{"name":"db.example.org","ttl":2147483647,"priority":"secondary","weight":1}`
 	for _, c := range []struct {
@@ -117,7 +117,7 @@ func TestRequests(t *testing.T) {
 func TestRefusedMeansUnchanged(t *testing.T) {
 	n := fourRecords(t)
 	n.put(t, catalog.Record{Name: "web", Addr: self, TTL: 60, Priority: catalog.Master, Weight: 1})
-	h := newHandler(n, noLog)
+	h := newHandler(partsOf(n), noLog)
 	before := n.View()
 	request(h, "POST", "/v1/records", `{"records":[{"name":"a","ttl":1,"priority":"master","weight":1},{"name":"b"}]}`)
 	request(h, "DELETE", "/v1/records/web,db", "")
@@ -145,7 +145,7 @@ func TestKindsBecomeStatuses(t *testing.T) {
 	} {
 		n := newFakeNode(t)
 		n.before = func(context.Context, string, []string) error { return c.err }
-		status, response := request(newHandler(n, noLog), "DELETE", "/v1/records/web", "")
+		status, response := request(newHandler(partsOf(n), noLog), "DELETE", "/v1/records/web", "")
 		if status != c.status || !strings.HasPrefix(response, `{"error":"failed`) {
 			t.Errorf("%v: got %d %s, want %d", c.err, status, response, c.status)
 		}
@@ -163,7 +163,7 @@ func TestRequestDeadline(t *testing.T) {
 			<-ctx.Done()
 			return fmt.Errorf("%s %s: %w", what, hosts[0], ctx.Err())
 		}
-		status, response := request(newHandler(n, noLog), "POST", "/v1/nodes", `{"hosts":["10.0.0.9"]}`)
+		status, response := request(newHandler(partsOf(n), noLog), "POST", "/v1/nodes", `{"hosts":["10.0.0.9"]}`)
 		if status != 504 || response != `{"error":"join 10.0.0.9: context deadline exceeded"}` {
 			t.Errorf("got %d %s", status, response)
 		}
@@ -171,7 +171,7 @@ func TestRequestDeadline(t *testing.T) {
 }
 
 func TestServerHeader(t *testing.T) {
-	h := newHandler(newFakeNode(t), noLog)
+	h := newHandler(partsOf(newFakeNode(t)), noLog)
 	for _, target := range []string{"/v1/records", "/nothing"} {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
@@ -191,7 +191,7 @@ func TestLogKeepsChanges(t *testing.T) {
 		return a
 	}}))
 	n := newFakeNode(t)
-	h := newHandler(n, log)
+	h := newHandler(partsOf(n), log)
 	request(h, "GET", "/v1/records", "")
 	request(h, "GET", "/v1/records?phrase=*", "")
 	request(h, "POST", "/v1/nodes", `{"hosts":["a"]}`)

@@ -23,10 +23,26 @@ var (
 	noLog = slog.New(slog.DiscardHandler)
 )
 
+// wholeNode is a fake that plays all parts of a node.
+type wholeNode interface {
+	Daemon
+	Survey
+	Past
+	Orders
+	Services
+	Hosts
+	Voters
+	Databases
+}
+
+func partsOf(n wholeNode) Node {
+	return Node{Daemon: n, Survey: n, Past: n, Orders: n, Services: n, Hosts: n, Voters: n, Databases: n}
+}
+
 // fakeNode is a node without gossip and checks over a real catalog.
 type fakeNode struct {
 	*catalog.Catalog
-	Operator // tests set it if they need it
+	wholeNode // has the methods that the fake lacks; tests set it if they need them
 	// before, if not nil, can refuse or delay any change.
 	before func(ctx context.Context, what string, args []string) error
 	feed   Feed
@@ -44,6 +60,8 @@ func newFakeNode(t testing.TB) *fakeNode {
 	n.put(t, catalog.Record{Name: "server-01", Addr: self, TTL: 60, Priority: catalog.Origin, Active: true})
 	return n
 }
+
+func (n *fakeNode) View() *catalog.View { return n.Catalog.View() }
 
 func (n *fakeNode) put(t testing.TB, records ...catalog.Record) {
 	t.Helper()
@@ -264,14 +282,14 @@ func shortDir(t testing.TB) string {
 
 // serve runs a server on a real socket. It stops at the end of the test, or when stop
 // is called.
-func serve(t testing.TB, node Node) (c *Client, stop func()) {
+func serve(t testing.TB, node wholeNode) (c *Client, stop func()) {
 	t.Helper()
 	path := filepath.Join(shortDir(t), "s")
 	l, err := Listen(path, noLog)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewClient(path), runServer(t, NewServer(l, node, noLog))
+	return NewClient(path), runServer(t, NewServer(l, partsOf(node), noLog))
 }
 
 func runServer(t testing.TB, s *Server) (stop func()) {

@@ -10,7 +10,7 @@ import (
 
 // recounter notes which stories are asked for.
 type recounter struct {
-	Operator
+	wholeNode
 	asked why.Story
 }
 
@@ -21,7 +21,7 @@ func (r *recounter) Recount(_ context.Context, _ string, _ time.Time, story why.
 
 func TestStoryOfIncidents(t *testing.T) {
 	n, operator := newFakeNode(t), &recounter{}
-	n.Operator = operator
+	n.wholeNode = operator
 	client, _ := serve(t, n)
 	for _, story := range []why.Story{{None: true}, {At: time.Date(2026, 3, 1, 3, 12, 5, 0, time.UTC)}, {}} {
 		if _, err := client.Incidents(t.Context(), "", time.Time{}, story); err != nil || operator.asked != story {

@@ -171,7 +171,7 @@ func serveAt(t *testing.T, path string) (*Client, func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return NewClient(path), runServer(t, NewServer(l, newFakeNode(t), noLog))
+	return NewClient(path), runServer(t, NewServer(l, partsOf(newFakeNode(t)), noLog))
 }
 
 func TestCheckDir(t *testing.T) {
@@ -338,7 +338,7 @@ func TestRunOnClosedListener(t *testing.T) {
 	path := filepath.Join(shortDir(t), "s")
 	l := mustListen(t, path)
 	l.Close()
-	err := NewServer(l, newFakeNode(t), noLog).Run(context.Background())
+	err := NewServer(l, partsOf(newFakeNode(t)), noLog).Run(context.Background())
 	if err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("got %v", err)
 	}

@@ -21,7 +21,7 @@ func TestInvalidNames(t *testing.T) {
 		arrived = what + " " + strings.Join(args, " ")
 		return nil
 	}
-	h := newHandler(node, noLog)
+	h := newHandler(partsOf(node), noLog)
 	request := func(method, path, body string) {
 		t.Helper()
 		// http.NewRequest would refuse some of these names, but a client need not use

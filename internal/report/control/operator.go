@@ -12,24 +12,6 @@ import (
 	"murakumo/internal/report/why"
 )
 
-// Operator is the part of a Node that explains and plans.
-type Operator interface {
-	// Why explains an alias, a host, an address or a listener, or the cluster ("all"). It asks the other nodes, for 2 s at most.
-	Why(ctx context.Context, alias string) (why.Answer, error)
-	// Recount returns the incidents of the same since a time.
-	Recount(ctx context.Context, alias string, since time.Time, story why.Story) (why.History, error)
-	// Problems returns what is wrong with the cluster, the worst first, as far as the nodes know it without measuring. It asks them,
-	// for half a second at most.
-	Problems(ctx context.Context) []doctor.Finding
-	// Assess returns the same, with what it means for each service.
-	Assess(ctx context.Context) doctor.Assessment
-	// Doctor makes all nodes measure, for 10 s at most, and returns what is wrong.
-	Doctor(ctx context.Context) (doctor.Diagnosis, error)
-	// Order changes which nodes may be active, and returns when that is done. The error says
-	// why an order is refused.
-	Order(ctx context.Context, o Order) ([]Step, error)
-}
-
 // parseSubject accepts a name, an address with or without a port, and "" for the whole cluster.
 func parseSubject(text string) (string, error) {
 	if _, err := netip.ParseAddr(text); err == nil || text == "" {
@@ -49,7 +31,7 @@ func (h *handler) why(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.node.Why(r.Context(), name)
+	return h.node.Past.Why(r.Context(), name)
 }
 
 // Why explains an alias, a host, an address or a listener, or the whole cluster ("").
@@ -82,7 +64,7 @@ func (h *handler) incidents(_ http.ResponseWriter, r *http.Request) (any, error)
 			return nil, Errorf(Invalid, "story: expected all, none, or a time such as 2026-03-01T03:00:07Z, found %q", text)
 		}
 	}
-	return h.node.Recount(r.Context(), name, since, story)
+	return h.node.Past.Recount(r.Context(), name, since, story)
 }
 
 // Incidents returns what happened since a time to what [Client.Why] takes.
@@ -107,7 +89,7 @@ type problemsResponse struct {
 
 func (h *handler) problems(_ http.ResponseWriter, r *http.Request) (any, error) {
 	response := problemsResponse{Problems: []doctor.Finding{}}
-	for _, f := range h.node.Problems(r.Context()) {
+	for _, f := range h.node.Survey.Problems(r.Context()) {
 		if f.Unknown {
 			response.Unknown = append(response.Unknown, f)
 		} else {
@@ -125,7 +107,7 @@ func (c *Client) Problems(ctx context.Context) ([]doctor.Finding, error) {
 }
 
 func (h *handler) doctor(_ http.ResponseWriter, r *http.Request) (any, error) {
-	return h.node.Doctor(r.Context())
+	return h.node.Survey.Doctor(r.Context())
 }
 
 // Doctor looks for what is wrong with the cluster.

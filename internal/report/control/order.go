@@ -75,7 +75,7 @@ func (h *handler) order(w http.ResponseWriter, r *http.Request) (any, error) {
 	defer cancel()
 	ctx, stop := context.WithTimeout(sendProgress(ctx, w, r), o.timeout())
 	defer stop()
-	steps, err := h.node.Order(ctx, o)
+	steps, err := h.node.Orders.Order(ctx, o)
 	return stepsOf(steps), err
 }
 

@@ -71,7 +71,7 @@ type proxiesResponse struct {
 }
 
 func (h *handler) listProxies(http.ResponseWriter, *http.Request) (any, error) {
-	proxies := h.node.Proxies()
+	proxies := h.node.Daemon.Proxies()
 	if proxies == nil {
 		proxies = []Proxy{}
 	}

@@ -63,7 +63,7 @@ func TestRunHook(t *testing.T) {
 func TestReportsAreNotLogged(t *testing.T) {
 	n := newFakeNode(t)
 	var log bytes.Buffer
-	h := newHandler(n, slog.New(slog.NewTextHandler(&log, nil)))
+	h := newHandler(partsOf(n), slog.New(slog.NewTextHandler(&log, nil)))
 	if status, response := request(h, "POST", "/v1/checks/web/report", `{"verdict":"good"}`); status != 200 || log.Len() > 0 {
 		t.Errorf("%d %s; logged %s", status, response, log.String())
 	}

@@ -87,7 +87,7 @@ func TestServerEndsStreamsAtOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, stop := NewClient(path), runServer(t, NewServer(l, newFakeNode(t), log.Logger()))
+	c, stop := NewClient(path), runServer(t, NewServer(l, partsOf(newFakeNode(t)), log.Logger()))
 	_, ended := watch(t, t.Context(), c)
 	stop()
 	log.Want(t, 0, "took too long")
@@ -154,9 +154,9 @@ func TestServerFinishesRequests(t *testing.T) {
 }
 
 // servePipe is serve with virtual time.
-func servePipe(t *testing.T, node Node) (*Client, func()) {
+func servePipe(t *testing.T, node wholeNode) (*Client, func()) {
 	l := newPipeListener()
-	s := &Server{l: l, path: "pipe", h: newHandler(node, noLog), log: noLog}
+	s := &Server{l: l, path: "pipe", h: newHandler(partsOf(node), noLog), log: noLog}
 	c := NewClient("pipe")
 	c.dial = l.dial
 	return c, runServer(t, s)
@@ -272,7 +272,7 @@ func TestStoppedReaderIsCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFakeNode(t)
 		l := newPipeListener()
-		h := newHandler(n, noLog)
+		h := newHandler(partsOf(n), noLog)
 		runServer(t, &Server{l: l, path: "pipe", h: h, log: noLog})
 		conn, err := l.dial(t.Context())
 		if err != nil {

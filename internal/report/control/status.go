@@ -222,8 +222,8 @@ func AskForStatus(ctx context.Context, source StatusSource) (a doctor.Assessment
 }
 
 func (h *handler) status(_ http.ResponseWriter, r *http.Request) (any, error) {
-	a, databases := AskForStatus(r.Context(), h.node)
-	return StatusOf(a, databases, h.node.Proxies()), nil
+	a, databases := AskForStatus(r.Context(), h.node.Survey)
+	return StatusOf(a, databases, h.node.Daemon.Proxies()), nil
 }
 
 // Status returns the cluster at a glance.

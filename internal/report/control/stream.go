@@ -29,8 +29,8 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) (any, error) {
 	default:
 		return nil, Errorf(Unavailable, "%d event streams are open already; end some of them (mrkmctl watch)", maxStreams)
 	}
-	sent := h.node.View()
-	feed := h.node.Feed().Subscribe()
+	sent := h.node.Daemon.View()
+	feed := h.node.Daemon.Feed().Subscribe()
 	defer feed.Close()
 	s := stream{w: w, rc: http.NewResponseController(w)}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -74,7 +74,7 @@ func (h *handler) events(w http.ResponseWriter, r *http.Request) (any, error) {
 // sendChanges sends the difference between the last sent view and the current one,
 // which it returns.
 func (h *handler) sendChanges(s stream, sent *catalog.View) (*catalog.View, error) {
-	current := h.node.View()
+	current := h.node.Daemon.View()
 	for _, e := range Changes(sent, current, time.Now()) {
 		if err := s.send(e); err != nil {
 			return sent, err

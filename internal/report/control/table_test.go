@@ -166,7 +166,7 @@ func TestTableOfDatabases(t *testing.T) {
 	n.put(t, record(self, catalog.DutyActive))
 	n.mergePeer(t, peer, record(peer, catalog.DutyInactive))
 	n.databases = map[netip.Addr]map[string]*why.Database{self: {"db": {Summary: dbreport.Summary{Role: "primary"}}}, peer: {"db": {Summary: dbreport.Summary{Role: "replica"}, Lag: 0.2}}}
-	handler := newHandler(n, noLog)
+	handler := newHandler(partsOf(n), noLog)
 	for phrase, want := range map[string]string{
 		"": "* 10.0.0.133           60  Master        100  Active    db (primary)\n* 10.0.0.133           60  Origin          -  Active    server-01\n" +
 			"  10.0.0.55            60  Master        100  Standby   db (replica, 0.2 s)\n",

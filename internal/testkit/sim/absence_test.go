@@ -27,21 +27,21 @@ func TestStandbyWasAwayForLong(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		two.Kill()
 		time.Sleep(20 * time.Second)
-		if err := one.Core().DeleteNodes(t.Context(), []string{two.Addr.String()}); err != nil {
+		if err := one.Core().Hosts.DeleteNodes(t.Context(), []string{two.Addr.String()}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
 		one.Kill()
 		time.Sleep(20 * time.Second)
-		_ = witness.Core().AddNodes(t.Context(), []string{two.Addr.String()}) // it does not respond yet
+		_ = witness.Core().Hosts.AddNodes(t.Context(), []string{two.Addr.String()}) // it does not respond yet
 		two.Start()
 		time.Sleep(5 * time.Second)
 		const remedy = "Start that host. If it is lost, make sure that it is off, or two hosts are active. Then run on server-02: mrkmctl release-lease mysql-server 10.0.0.1\n"
 		for range 2 { // before and after the standby gives up
 			for _, h := range []*sim.Host{two, witness} {
-				why, err1 := h.Core().Why(t.Context(), sim.Service)
-				found, err2 := h.Core().Doctor(t.Context())
-				arbiter, err3 := h.Core().Arbiter(t.Context())
+				why, err1 := h.Core().Past.Why(t.Context(), sim.Service)
+				found, err2 := h.Core().Survey.Doctor(t.Context())
+				arbiter, err3 := h.Core().Survey.Arbiter(t.Context())
 				for _, x := range []struct {
 					err        error
 					text, want string
@@ -60,7 +60,7 @@ func TestStandbyWasAwayForLong(t *testing.T) {
 			time.Sleep(30 * time.Second)
 		}
 		release := func(lost ...netip.Addr) string {
-			if err := witness.Core().ReleaseLease(t.Context(), sim.Service, lost); err != nil {
+			if err := witness.Core().Arbiter.ReleaseLease(t.Context(), sim.Service, lost); err != nil {
 				return err.Error()
 			}
 			return ""
@@ -93,7 +93,7 @@ func TestCutOffWithoutRecords(t *testing.T) {
 		time.Sleep(time.Minute) // the others store that it is alive
 		two.Kill()
 		time.Sleep(20 * time.Second)
-		if err := one.Core().DeleteNodes(t.Context(), []string{two.Addr.String()}); err != nil {
+		if err := one.Core().Hosts.DeleteNodes(t.Context(), []string{two.Addr.String()}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
@@ -104,11 +104,11 @@ func TestCutOffWithoutRecords(t *testing.T) {
 		two.Start()
 		for range 10 { // also before the others give up waiting for it
 			time.Sleep(3 * time.Second)
-			if err := witness.Core().ReleaseLease(t.Context(), sim.Service, nil); err == nil || !strings.Contains(err.Error(), "server-01") {
+			if err := witness.Core().Arbiter.ReleaseLease(t.Context(), sim.Service, nil); err == nil || !strings.Contains(err.Error(), "server-01") {
 				t.Fatalf("without a word about the active host: %v", err)
 			}
 		}
-		found, err := witness.Core().Doctor(t.Context())
+		found, err := witness.Core().Survey.Doctor(t.Context())
 		const remedy = "Then run on server-02: mrkmctl release-lease mysql-server 10.0.0.1\n"
 		if err != nil || !strings.Contains(found.Text(), remedy) {
 			t.Errorf("%v, want %q in\n%s", err, remedy, found.Text())
@@ -131,7 +131,7 @@ func TestActiveHostDiesAgain(t *testing.T) {
 			time.Sleep(50 * time.Second)
 			active, next = next, active
 		}
-		found, err := c.Hosts[2].Core().Doctor(t.Context())
+		found, err := c.Hosts[2].Core().Survey.Doctor(t.Context())
 		const want = "the active host fell silent on server-01, server-02, 4 times in 15 minutes"
 		if err != nil || !strings.Contains(found.Text(), want) {
 			t.Errorf("%v, want %q in\n%s", err, want, found.Text())
@@ -170,14 +170,14 @@ func TestPowerFlickers(t *testing.T) {
 			back.Start()
 			c.Within(15*time.Second, "the one that is back takes over", func() string { return c.Acts(back) })
 			time.Sleep(15 * time.Second)
-			found, err := witness.Core().Doctor(t.Context())
+			found, err := witness.Core().Survey.Doctor(t.Context())
 			if want := missing + " is dead or cut off (since "; err != nil || !strings.Contains(found.Text(), want) || strings.Contains(found.Text(), "listener") {
 				t.Errorf("%v, want %q and no listener in\n%s", err, want, found.Text())
 			}
 		}
 		cut(one, "server-02")
 		cut(two, "server-01")
-		if err := witness.Core().DeleteNodes(t.Context(), []string{"server-01"}); err != nil {
+		if err := witness.Core().Hosts.DeleteNodes(t.Context(), []string{"server-01"}); err != nil {
 			t.Errorf("as --doctor advises: %v", err)
 		}
 	})
@@ -189,11 +189,11 @@ func TestMeasuredDuringStandstill(t *testing.T) {
 		oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
 			witness, back := c.Hosts[0], time.Now().Add(pause)
 			c.Net.Pause(c.Hosts[2].Addr, pause)
-			if _, err := witness.Core().Doctor(t.Context()); err != nil {
+			if _, err := witness.Core().Survey.Doctor(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Until(back) + 500*time.Millisecond)
-			for _, f := range witness.Core().Problems(t.Context()) {
+			for _, f := range witness.Core().Survey.Problems(t.Context()) {
 				wantWords(t, f.Text, "!do not arrive")
 			}
 			return witness

@@ -121,7 +121,7 @@ func TestOutageHasTwoNotices(t *testing.T) {
 				broken, last := time.Now(), c.Hosts[hosts-1]
 				onAll(c, (*sim.Host).Break)
 				c.Within(paged, "down", p.has("down"))
-				news := last.Core().Assess(t.Context()).News(func(availability.Subject) bool { return true })
+				news := last.Core().Survey.Assess(t.Context()).News(func(availability.Subject) bool { return true })
 				wantWords(t, p.got()[0].Text, "mysql-server is down: "+news.Causes[0].Cause, "the service does not answer")
 				c.Holds(time.Until(broken.Add(36*time.Second)), "one notice", p.has("down"))
 				onAll(c, (*sim.Host).Mend)

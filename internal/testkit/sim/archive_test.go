@@ -45,7 +45,7 @@ func withDiary(t *testing.T, hosts int, prepare func(*sim.Cluster), story func(d
 // history returns the list of mrkmctl why --since on a host.
 func (d diary) history(h *sim.Host) why.History {
 	d.t.Helper()
-	got, err := h.Core().Recount(d.t.Context(), "", d.begin, why.Story{None: true})
+	got, err := h.Core().Past.Recount(d.t.Context(), "", d.begin, why.Story{None: true})
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -223,7 +223,7 @@ func TestDeathKeepsTheUptime(t *testing.T) {
 			}
 		}
 		check("after the death")
-		if err := other.Core().DeleteNodes(d.t.Context(), []string{dying.Addr.String()}); err != nil {
+		if err := other.Core().Hosts.DeleteNodes(d.t.Context(), []string{dying.Addr.String()}); err != nil {
 			d.t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

@@ -42,12 +42,12 @@ func TestCauses(t *testing.T) {
 				o.try(c.fault, active, nil, 20*time.Second)
 				o.settle()
 				o.ask(nil)
-				past, err := o.Hosts[2].Core().History(t.Context(), sim.Service, begin)
+				past, err := o.Hosts[2].Core().Past.History(t.Context(), sim.Service, begin)
 				at := slices.IndexFunc(past.Incidents, func(i why.Incident) bool { return i.Out > 0 })
 				if err != nil || at < 0 || !slices.EqualFunc(past.Incidents[at].Reasons, c.want, func(r why.Reason, c sighting.Code) bool { return r.Code == c }) {
 					t.Errorf("%v, want %v:\n%s", err, c.want, past.Text())
 				}
-				answer, err := o.Hosts[2].Core().Why(t.Context(), sim.Service)
+				answer, err := o.Hosts[2].Core().Past.Why(t.Context(), sim.Service)
 				summary := strings.Join(answer.Summary, "\n")
 				if err != nil || strings.Contains(summary, "moved it") || strings.Contains(summary, "written on both") != slices.Contains(c.want, sighting.BothActive) {
 					t.Errorf("%v:\n%s", err, summary)
@@ -66,7 +66,7 @@ func TestHangingHookIsNamed(t *testing.T) {
 		o.Hosts[0].Break()
 		time.Sleep(8 * time.Second)
 		for _, h := range o.Hosts {
-			answer, err := h.Core().Why(t.Context(), sim.Service)
+			answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 			text := answer.Text(time.Now())
 			if err != nil || !strings.Contains(text, "\nAny takeover waits for server-01: its on-inactivate has been running since ") ||
 				!strings.Contains(text, "on-inactivate of mysql-server still runs on server-01") {
@@ -89,7 +89,7 @@ func TestStoppedMasterHadServed(t *testing.T) {
 		o.Hosts[0].Shutdown()
 		time.Sleep(settled)
 		o.ask(o.Hosts[0])
-		answer, err := o.Hosts[1].Core().Why(t.Context(), sim.Service)
+		answer, err := o.Hosts[1].Core().Past.Why(t.Context(), sim.Service)
 		if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-02 took over because the daemon on server-01 was stopped.") {
 			t.Errorf("%v\n%s", err, text)
 		}

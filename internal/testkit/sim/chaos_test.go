@@ -202,7 +202,7 @@ func (c *chaos) fault(h *sim.Host) {
 		h.Mend()
 	case what == 6 && !c.removed[h]:
 		c.did("mrkmctl delete on %s", h.Addr)
-		if err := h.Core().DeleteRecords(c.t.Context(), []string{sim.Service}); err != nil {
+		if err := h.Core().Services.DeleteRecords(c.t.Context(), []string{sim.Service}); err != nil {
 			c.did("%v", err)
 		} else {
 			c.removed[h] = true
@@ -256,7 +256,7 @@ func (c *chaos) healNetwork() {
 func (c *chaos) order(h *sim.Host, action string) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 	defer cancel()
-	if _, err := h.Core().Order(ctx, control.Order{Action: control.Action(action)}); err != nil {
+	if _, err := h.Core().Orders.Order(ctx, control.Order{Action: control.Action(action)}); err != nil {
 		c.did("%v", err)
 	}
 }

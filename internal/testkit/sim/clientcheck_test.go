@@ -70,7 +70,7 @@ func setWayOf(c *sim.Cluster, tester *sim.Host, way sim.Way) {
 // a text, there must be no finding.
 func hasState(t *testing.T, h *sim.Host, want availability.State, texts ...string) func() string {
 	return func() string {
-		a := h.Core().Assess(t.Context())
+		a := h.Core().Survey.Assess(t.Context())
 		var found []string
 		for _, f := range a.All() {
 			found = append(found, f.Text)
@@ -87,7 +87,7 @@ func hasState(t *testing.T, h *sim.Host, want availability.State, texts ...strin
 // hasRecovered returns "" if a host shows the service as up, and at most the information that a test has failed.
 func hasRecovered(t *testing.T, h *sim.Host) func() string {
 	return func() string {
-		all := h.Core().Assess(t.Context()).All()
+		all := h.Core().Survey.Assess(t.Context()).All()
 		if len(all) == 1 && all[0].Code == problem.FailedLately.Code && all[0].Severity() == problem.Info {
 			return hasState(t, h, availability.Up, all[0].Text)()
 		}
@@ -123,7 +123,7 @@ func periodsOf(history why.History, state availability.State) []availability.Per
 func wantPeriod(t *testing.T, h *sim.Host, state availability.State, from, to time.Time) string {
 	t.Helper()
 	const tolerance = 2 * time.Second
-	history, err := h.Core().History(t.Context(), sim.Service, from.Add(-tolerance))
+	history, err := h.Core().Past.History(t.Context(), sim.Service, from.Add(-tolerance))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestOnlyEvidenceOfClientCheck(t *testing.T) {
 		wantNoAddress := func(state availability.State) {
 			t.Helper()
 			c.Within(noticed, state.String(), hasState(t, c.Hosts[2], state, "connection refused"))
-			for _, f := range c.Hosts[2].Core().Assess(t.Context()).All() {
+			for _, f := range c.Hosts[2].Core().Survey.Assess(t.Context()).All() {
 				wantWords(t, f.Remedy, "!"+first)
 			}
 		}
@@ -195,7 +195,7 @@ func TestProgramAsClient(t *testing.T) {
 	oneActiveWith(t, clientCheck("/usr/local/bin/write 127.0.0.1"), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		blockAt(c, c.Hosts[0], sim.Refused)
 		c.Within(noticed, "down", hasState(t, c.Hosts[2], availability.Down, "the client-check of mysql-server fails at server-01"))
-		answer, err := c.Hosts[2].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[2].Core().Past.Why(t.Context(), sim.Service)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -219,7 +219,7 @@ func TestNotifyScriptFails(t *testing.T) {
 		active := c.Hosts[0]
 		runHook := func(fails bool) {
 			active.FailHooks(fails)
-			if err := active.Core().RunHook(t.Context(), sim.Service); err != nil {
+			if err := active.Core().Services.RunHook(t.Context(), sim.Service); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -273,7 +273,7 @@ func TestRepeatsKeepTheirCauses(t *testing.T) {
 			return began
 		}
 		textSince := func(since time.Time) string {
-			history, err := c.Hosts[0].Core().History(t.Context(), sim.Service, since)
+			history, err := c.Hosts[0].Core().Past.History(t.Context(), sim.Service, since)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -371,7 +371,7 @@ func TestCheckNeverSucceeded(t *testing.T) {
 			return ""
 		})
 		c.Holds(5*time.Second, "a mistake", isMistake)
-		if history, err := active.Core().History(t.Context(), sim.Service, begin); err != nil || len(history.Periods) > 0 {
+		if history, err := active.Core().Past.History(t.Context(), sim.Service, begin); err != nil || len(history.Periods) > 0 {
 			t.Errorf("the history has %+v, %v", history.Periods, err)
 		}
 
@@ -451,7 +451,7 @@ func TestServerAnswersWithError(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		blockAt(c, c.Hosts[0], sim.Rejected)
 		time.Sleep(noticed)
-		lines := c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation()
+		lines := c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict().Explanation()
 		wantWords(t, strings.Join(lines, "\n"), "access denied", "Correct what the answer names", "!firewall", "To try another host: mrkmctl move")
 		wantWords(t, whyText(t, c.Hosts[2]), "it may have the same fault", "!ready to take over")
 		return c.Hosts[0]
@@ -463,7 +463,7 @@ func TestNoMoveWithoutStandby(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		advice := func() string {
 			time.Sleep(10 * time.Second)
-			return strings.Join(c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation(), "\n")
+			return strings.Join(c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict().Explanation(), "\n")
 		}
 		blockAt(c, c.Hosts[0], sim.Refused)
 		c.Hosts[1].Break()
@@ -497,7 +497,7 @@ func TestAnswerNeverEnds(t *testing.T) {
 	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
 		advice := func() string {
 			time.Sleep(noticed + time.Second)
-			return strings.Join(c.Hosts[2].Core().Assess(t.Context()).Verdict().Explanation(), "\n")
+			return strings.Join(c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict().Explanation(), "\n")
 		}
 		blockAt(c, c.Hosts[0], sim.Stalled)
 		wantWords(t, advice(), "whether the service hangs", "mrkmctl move", "!Correct what the answer names")
@@ -546,7 +546,7 @@ func TestClientChecksOfManyServices(t *testing.T) {
 		blockAt(c, active, sim.Dropped)
 		time.Sleep(noticed)
 		down := 0
-		for _, s := range c.Hosts[2].Core().Assess(t.Context()).Services {
+		for _, s := range c.Hosts[2].Core().Survey.Assess(t.Context()).Services {
 			if s.State == availability.Down {
 				down++
 			}
@@ -656,7 +656,7 @@ func TestTesterWithoutInterface(t *testing.T) {
 		setWayOf(c, tester, sim.Refused)
 		for range 10 {
 			time.Sleep(time.Second)
-			if s := active.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service)); s.State != availability.Up {
+			if s := active.Core().Survey.Assess(t.Context()).Standing(availability.OfService(sim.Service)); s.State != availability.Up {
 				t.Fatalf("the service is %v: %+v", s.State, s.Causes)
 			}
 		}
@@ -677,7 +677,7 @@ func TestCheckCommandNamesClientCheck(t *testing.T) {
 		if err := active.Reload(); err != nil {
 			n.t.Fatal(err)
 		}
-		_, err := active.Core().RunCheck(n.t.Context(), sim.Service)
+		_, err := active.Core().Services.RunCheck(n.t.Context(), sim.Service)
 		if control.KindOf(err) != control.NotFound {
 			n.t.Fatalf("got %v", err)
 		}

@@ -147,7 +147,7 @@ func TestOneOfThreeBackendsFails(t *testing.T) {
 				return sim.Open
 			})
 			c.Within(noticed, "the verdict is not OK", func() string {
-				if v := c.Hosts[0].Core().Assess(t.Context()).Verdict(); v.Level == doctor.LevelOK {
+				if v := c.Hosts[0].Core().Survey.Assess(t.Context()).Verdict(); v.Level == doctor.LevelOK {
 					return v.Text
 				}
 				return ""

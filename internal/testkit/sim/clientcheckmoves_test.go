@@ -88,7 +88,7 @@ func TestDownUntilATestSucceeds(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				active := change(t, c)
 				c.Holds(15*time.Second, "not up", func() string {
-					a := active.Core().Assess(t.Context())
+					a := active.Core().Survey.Assess(t.Context())
 					if a.Standing(availability.OfService(sim.Service)).State == availability.Up {
 						return a.Verdict().Text
 					}
@@ -188,7 +188,7 @@ func TestDegradedAcrossAMove(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(12 * time.Second)
-		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for 3")
+		wantWords(t, next.Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for 3")
 		wantWords(t, historySince(t, next, began), "mysql-server is degraded", "!was degraded", "!2 times")
 		return next
 	})
@@ -206,7 +206,7 @@ func TestOutageSoonAfterAMove(t *testing.T) {
 			time.Sleep(served)
 			blockAt(c, next, sim.Refused)
 			time.Sleep(15 * time.Second)
-			wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), want)
+			wantWords(t, next.Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now()), want)
 			return next
 		})
 	}
@@ -224,7 +224,7 @@ func TestNewFaultSoonAfterAMove(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		setWayOf(c, c.Hosts[2], sim.Refused)
 		time.Sleep(noticed)
-		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for at least 4 s")
+		wantWords(t, next.Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now()), "is degraded for at least 4 s")
 		return next
 	})
 }
@@ -254,7 +254,7 @@ func TestOutageOutlastsAllThatKnewIt(t *testing.T) {
 				time.Sleep(20 * time.Second)
 				active := change(t, c)
 				time.Sleep(20 * time.Second)
-				if v := c.Hosts[2].Core().Assess(t.Context()).Verdict(); v.Since.Sub(blocked).Abs() > 2*time.Second {
+				if v := c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict(); v.Since.Sub(blocked).Abs() > 2*time.Second {
 					t.Errorf("after %v: %s", time.Since(blocked), v.Headline(time.Now()))
 				}
 				c.World.SetWays(nil)
@@ -277,13 +277,13 @@ func TestOutageOutlastsItsHost(t *testing.T) {
 					for range 8 {
 						time.Sleep(2 * time.Second)
 						for _, h := range c.Hosts[1:] {
-							if v := h.Core().Assess(t.Context()).Verdict(); !v.Since.IsZero() && v.Since.Sub(blocked).Abs() > 2*time.Second {
+							if v := h.Core().Survey.Assess(t.Context()).Verdict(); !v.Since.IsZero() && v.Since.Sub(blocked).Abs() > 2*time.Second {
 								t.Errorf("after %v: %s", time.Since(blocked), v.Headline(time.Now()))
 							}
 						}
 					}
-					wantWords(t, c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for")
-					wantWords(t, fmt.Sprint(c.Hosts[2].Core().Assess(t.Context()).All()), "began on another host")
+					wantWords(t, c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now()), "is DOWN for")
+					wantWords(t, fmt.Sprint(c.Hosts[2].Core().Survey.Assess(t.Context()).All()), "began on another host")
 					c.World.SetWays(nil)
 					opened := time.Now()
 					time.Sleep(noticed)

@@ -40,7 +40,7 @@ func TestServedWhileHookFails(t *testing.T) {
 		blocked := time.Now()
 		blockAt(c, taker, sim.Dropped)
 		time.Sleep(10 * time.Second)
-		if v := tester.Core().Assess(t.Context()).Verdict(); v.State != availability.Down || v.Since.Sub(blocked).Abs() > 2*time.Second {
+		if v := tester.Core().Survey.Assess(t.Context()).Verdict(); v.State != availability.Down || v.Since.Sub(blocked).Abs() > 2*time.Second {
 			t.Errorf("the verdict is %q, since %v after the firewall", v.Text, v.Since.Sub(blocked))
 		}
 		wantWords(t, whyText(t, tester), "active on no host", "Cause: the client-check", "!Cause: server-02 has begun")
@@ -91,7 +91,7 @@ func TestDegradedAgainAfterOutage(t *testing.T) {
 		c.Within(time.Minute, "degraded", findsState(t, tester, availability.Degraded))
 		served := time.Now()
 		c.Holds(5*time.Second, "degraded since the takeover", func() string {
-			if v := tester.Core().Assess(t.Context()).Verdict(); v.State != availability.Degraded || served.Sub(v.Since) > 2*time.Second {
+			if v := tester.Core().Survey.Assess(t.Context()).Verdict(); v.State != availability.Degraded || served.Sub(v.Since) > 2*time.Second {
 				return fmt.Sprintf("the verdict is %q, since %v before the takeover", v.Text, served.Sub(v.Since))
 			}
 			return ""

@@ -56,7 +56,7 @@ func moved(c *sim.Cluster, hosts ...int) func() string {
 // wantProblem checks how many problems of a row a host lists.
 func wantProblem(t *testing.T, h *sim.Host, row problem.Row, want int) {
 	t.Helper()
-	all := h.Core().Problems(t.Context())
+	all := h.Core().Survey.Problems(t.Context())
 	if got := len(slices.DeleteFunc(slices.Clone(all), func(f doctor.Finding) bool { return f.Code != row.Code })); got != want {
 		t.Errorf("%s lists %s %d times, not %d: %+v", h.Addr, row.Code, got, want, all)
 	}
@@ -67,7 +67,7 @@ func isolate(c *sim.Cluster, h *sim.Host) (heal func()) {
 }
 
 func move(t *testing.T, c *sim.Cluster, to *sim.Host) ([]control.Step, error) {
-	return c.Hosts[0].Core().Order(t.Context(), control.Order{Action: "move", Alias: sim.Service, To: to.Addr.String()})
+	return c.Hosts[0].Core().Orders.Order(t.Context(), control.Order{Action: "move", Alias: sim.Service, To: to.Addr.String()})
 }
 
 // TestCloudOutage: an outage of the API alone moves nothing.
@@ -175,7 +175,7 @@ func TestCloudMove(t *testing.T) {
 			t.Errorf("a move to a host without permission: %v", err)
 		}
 		c.Cloud.Set(sim.CloudFaults{Move: 12 * time.Second})
-		if _, err := c.Hosts[0].Core().Doctor(t.Context()); err != nil {
+		if _, err := c.Hosts[0].Core().Survey.Doctor(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		wantProblem(t, c.Hosts[0], problem.CloudUnready.Row, 0)
@@ -302,11 +302,11 @@ func TestSharedResourceInPartition(t *testing.T) {
 		if wrong := moved(c, 0, 1, 0, 1)(); wrong != "" {
 			t.Fatal(wrong)
 		}
-		if text := fmt.Sprint(first.Core().Problems(t.Context())); !strings.Contains(text, "the last repair was undone, so on-activate waits until") {
+		if text := fmt.Sprint(first.Core().Survey.Problems(t.Context())); !strings.Contains(text, "the last repair was undone, so on-activate waits until") {
 			t.Errorf("the pause is not reported: %s", text)
 		}
 		c.Hosts[1].Kill()
-		if err := first.Core().RunHook(t.Context(), sim.Service); err != nil {
+		if err := first.Core().Services.RunHook(t.Context(), sim.Service); err != nil {
 			t.Fatal(err)
 		}
 		c.Within(5*time.Second, "run-hook takes it", moved(c, 0, 1, 0, 1, 0))
@@ -321,7 +321,7 @@ func TestCloudWhy(t *testing.T) {
 		c.Cloud.Set(sim.CloudFaults{Move: 12 * time.Second})
 		c.Hosts[0].Kill()
 		time.Sleep(20 * time.Second)
-		answer, err := c.Hosts[2].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[2].Core().Past.Why(t.Context(), sim.Service)
 		if text := fmt.Sprint(answer); err != nil || !strings.Contains(text, "The cloud has delivered the address there since") || !strings.Contains(text, "down for 15") {
 			t.Errorf("%s, %v", text, err)
 		}
@@ -331,7 +331,7 @@ func TestCloudWhy(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		c.Cloud.Set(sim.CloudFaults{Down: true})
 		time.Sleep(time.Minute)
-		answer, err = c.Hosts[2].Core().Why(t.Context(), sim.Service)
+		answer, err = c.Hosts[2].Core().Past.Why(t.Context(), sim.Service)
 		if text := fmt.Sprint(answer); err != nil || !strings.Contains(text, "the cloud no longer delivered the address") || !strings.Contains(text, "clients would not follow") {
 			t.Errorf("%s, %v", text, err)
 		}
@@ -372,14 +372,14 @@ func TestReadersAskNoCloud(t *testing.T) {
 		viewer, ctx := c.Hosts[0].Core(), t.Context()
 		before, begin := calls(), time.Now()
 		for range 40 {
-			d, err := viewer.Survey(ctx)
+			d, err := viewer.Survey.Survey(ctx)
 			if err != nil || !strings.Contains(d.Text(), "the token is read-only") || len(d.Findings) != 1 || len(d.Nodes[1].Links) != 2 {
 				t.Fatalf("%v, %+v\n%s", err, d.Nodes, d.Text())
 			}
-			viewer.Assess(ctx)
-			viewer.Chronicle(ctx)
-			viewer.Databases(ctx)
-			_, _ = viewer.Why(ctx, sim.Service)
+			viewer.Survey.Assess(ctx)
+			viewer.Past.Chronicle(ctx)
+			viewer.Survey.Databases(ctx)
+			_, _ = viewer.Past.Why(ctx, sim.Service)
 		}
 		read, took := calls()-before, time.Since(begin)
 		time.Sleep(took)

@@ -86,17 +86,17 @@ func TestCNAMEWithoutAddress(t *testing.T) {
 				c.Start()
 				defer c.Stop()
 				time.Sleep(time.Minute)
-				if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelOK {
+				if verdict := asked.Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelOK {
 					t.Errorf("before, the verdict is %q", verdict.Text)
 				}
 				since := time.Now()
 				story.fault(t, ofShop, ofGreen)
 				time.Sleep(20 * time.Second)
 
-				if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != story.level {
+				if verdict := asked.Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != story.level {
 					t.Errorf("the verdict is %v: %q", verdict.Level, verdict.Text)
 				}
-				answer, err := asked.Core().Why(t.Context(), "shop")
+				answer, err := asked.Core().Past.Why(t.Context(), "shop")
 				if err != nil {
 					t.Fatal(err)
 				}

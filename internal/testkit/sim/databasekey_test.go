@@ -46,7 +46,7 @@ func withWebServer(t *testing.T, keys []string, f func(s keyStory)) {
 		}
 		c.Start()
 		time.Sleep(5 * time.Second)
-		if _, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt); err != nil {
+		if _, err := s.data[0].Core().Databases.OrderDatabase(t.Context(), sim.Service, control.Adopt); err != nil {
 			t.Fatal(err)
 		}
 		if keys == nil {
@@ -99,7 +99,7 @@ func (s keyStory) expectWrites(primary *sim.Host) {
 
 // findings returns the problems that a host shows, each with its code.
 func (s keyStory) findings(h *sim.Host) (text string) {
-	for _, f := range h.Core().Problems(s.t.Context()) {
+	for _, f := range h.Core().Survey.Problems(s.t.Context()) {
 		text += fmt.Sprintf("%s: %s\n", f.Code, f.Text)
 	}
 	return text
@@ -110,18 +110,18 @@ func (s keyStory) expectRefusals() {
 	s.t.Helper()
 	ctx, web := s.t.Context(), s.web.Core()
 	errs := map[string]error{
-		"release-lease": web.ReleaseLease(ctx, sim.Service, nil),
-		"delete-node":   web.DeleteNodes(ctx, []string{"server-02"}),
+		"release-lease": web.Arbiter.ReleaseLease(ctx, sim.Service, nil),
+		"delete-node":   web.Hosts.DeleteNodes(ctx, []string{"server-02"}),
 	}
-	_, errs["promote"] = web.Promote(ctx, sim.Service, nil)
+	_, errs["promote"] = web.Databases.Promote(ctx, sim.Service, nil)
 	for _, o := range []control.DatabaseOrder{control.Adopt, control.Rebuild, control.AcceptLoss} {
-		_, errs[fmt.Sprint(o)] = web.OrderDatabase(ctx, sim.Service, o)
+		_, errs[fmt.Sprint(o)] = web.Databases.OrderDatabase(ctx, sim.Service, o)
 	}
 	for _, a := range []control.Action{control.Move, control.Restart, control.Pause, control.Resume, control.Freeze, control.Unfreeze} {
-		_, errs[string(a)] = web.Order(ctx, control.Order{Action: a, Alias: sim.Service})
+		_, errs[string(a)] = web.Orders.Order(ctx, control.Order{Action: a, Alias: sim.Service})
 	}
 	for _, a := range []control.Action{control.Freeze, control.Unfreeze} {
-		_, errs[string(a)+" all"] = web.Order(ctx, control.Order{Action: a})
+		_, errs[string(a)+" all"] = web.Orders.Order(ctx, control.Order{Action: a})
 	}
 	for command, err := range errs {
 		if text := fmt.Sprint(err); !strings.Contains(text, "this host lacks the key of "+sim.Service) || !strings.Contains(text, "server-01, server-02, server-03") {
@@ -137,12 +137,12 @@ func TestCommandsNeedDatabaseKey(t *testing.T) {
 		if active, _ := s.web.View().Name(sim.Service).ActiveNode(); active != s.data[0].Addr {
 			s.t.Errorf("for the web server, %v is active", active)
 		}
-		told, err := s.web.Core().Why(s.t.Context(), sim.Service)
+		told, err := s.web.Core().Past.Why(s.t.Context(), sim.Service)
 		if err != nil || !strings.Contains(told.Summary[0], "server-01") || s.findings(s.web) != "" {
 			s.t.Errorf("why: %v, %v\n%s", told.Summary, err, s.findings(s.web))
 		}
 		for _, o := range []control.Order{{Action: control.Freeze}, {Action: control.Unfreeze}, {Action: control.Move, Alias: sim.Service}} {
-			if _, err := s.data[2].Core().Order(s.t.Context(), o); err != nil {
+			if _, err := s.data[2].Core().Orders.Order(s.t.Context(), o); err != nil {
 				s.t.Errorf("%s on a data host: %v", o.Action, err)
 			}
 		}
@@ -152,7 +152,7 @@ func TestCommandsNeedDatabaseKey(t *testing.T) {
 			h.Kill()
 		}
 		time.Sleep(time.Minute)
-		if err := s.web.Core().DeleteNodes(s.t.Context(), []string{"server-02"}); err != nil {
+		if err := s.web.Core().Hosts.DeleteNodes(s.t.Context(), []string{"server-02"}); err != nil {
 			s.t.Error(err)
 		}
 	})
@@ -184,7 +184,7 @@ func TestNoDataHostWithoutKey(t *testing.T) {
 				if !s.Database.Server(s.web).Empty {
 					s.t.Error("the web server has data")
 				}
-				if err := s.data[0].Core().DeleteNodes(s.t.Context(), []string{"server-04"}); err != nil {
+				if err := s.data[0].Core().Hosts.DeleteNodes(s.t.Context(), []string{"server-04"}); err != nil {
 					s.t.Error(err)
 				}
 			})
@@ -222,7 +222,7 @@ func TestDataHostLosesKey(t *testing.T) {
 			order(s.t, h, control.Order{Action: control.Drain})
 		}
 		time.Sleep(30 * time.Second)
-		if slices.Contains(s.Database.Confirmers(begin), s.web.Addr) || s.web.Core().Leases.Token(sim.Service) != 0 {
+		if slices.Contains(s.Database.Confirmers(begin), s.web.Addr) || s.web.Core().Local.Leases.Token(sim.Service) != 0 {
 			s.t.Error("the web server has taken over")
 		}
 	})
@@ -255,12 +255,12 @@ func TestKeyOutlastsPrimary(t *testing.T) {
 		}
 		s.data[0].Kill()
 		time.Sleep(30 * time.Second)
-		_, clearErr := web.ClearDead(ctx)
-		if err := s.data[1].Core().DeleteNodes(ctx, []string{"server-01"}); err != nil {
+		_, clearErr := web.Hosts.ClearDead(ctx)
+		if err := s.data[1].Core().Hosts.DeleteNodes(ctx, []string{"server-01"}); err != nil {
 			s.t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		_, promoteErr := web.Promote(ctx, sim.Service, nil)
+		_, promoteErr := web.Databases.Promote(ctx, sim.Service, nil)
 		for command, err := range map[string]error{"clear-dead-list": clearErr, "promote": promoteErr} {
 			if !strings.Contains(fmt.Sprint(err), "this host lacks the key of "+sim.Service) {
 				s.t.Errorf("%s: %v", command, err)
@@ -286,7 +286,7 @@ func TestNoLeaseWithoutKey(t *testing.T) {
 		}
 		s.data[0].Shutdown()
 		time.Sleep(10 * time.Second)
-		if s.web.Core().Leases.Token(sim.Service) != 0 {
+		if s.web.Core().Local.Leases.Token(sim.Service) != 0 {
 			s.t.Fatal("the web server has the lease")
 		}
 		order(s.t, s.data[1], control.Order{Action: control.Undrain, Alias: sim.Service})
@@ -339,10 +339,10 @@ func TestRequestsNeedDatabaseKey(t *testing.T) {
 			}
 		}
 		send(s.data[1], `{"hold":{"alias":"web","nonce":`+send(s.data[1], `{"nonce":true}`)+`,"hold":{"kind":"drain","withdrawn":["db-read"]}}}`)
-		if !s.data[1].Core().Records.IsActive("db-read") {
+		if !s.data[1].Core().Services.Records.IsActive("db-read") {
 			s.t.Error("an order about another alias has withdrawn the alias for reads")
 		}
-		if _, held := primary.Core().State.Hold(sim.Service); held {
+		if _, held := primary.Core().Local.State.Hold(sim.Service); held {
 			s.t.Error("the primary is frozen")
 		}
 	})
@@ -362,14 +362,14 @@ func TestNewDatabaseNeedsKey(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			dryRun := func(failed bool, text string) {
 				t.Helper()
-				steps, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.CheckAdopt)
+				steps, err := s.data[0].Core().Databases.OrderDatabase(t.Context(), sim.Service, control.CheckAdopt)
 				time.Sleep(20 * time.Second)
 				if err != nil || len(steps) != 1 || steps[0].Failed != failed || !strings.Contains(steps[0].Text, text) || len(c.World.VIPHolders()) > 0 {
 					t.Fatalf("a dry run: %+v, %v, and %v have the address", steps, err, c.World.VIPHolders())
 				}
 			}
 			dryRun(true, "write key: auth-key")
-			_, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt)
+			_, err := s.data[0].Core().Databases.OrderDatabase(t.Context(), sim.Service, control.Adopt)
 			time.Sleep(20 * time.Second)
 			if err == nil || !strings.Contains(err.Error(), "write key: auth-key") || len(c.World.VIPHolders()) > 0 {
 				t.Fatalf("without a key: %v, and %v have the address", err, c.World.VIPHolders())
@@ -379,7 +379,7 @@ func TestNewDatabaseNeedsKey(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second)
 			dryRun(false, "is in the way of adopt")
-			if _, err := s.data[0].Core().OrderDatabase(t.Context(), sim.Service, control.Adopt); err != nil {
+			if _, err := s.data[0].Core().Databases.OrderDatabase(t.Context(), sim.Service, control.Adopt); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(20 * time.Second)
@@ -428,16 +428,16 @@ func TestDatabaseKeyChanges(t *testing.T) {
 func TestLimitsOfDatabaseKey(t *testing.T) {
 	withWebServer(t, []string{firstKey}, func(s keyStory) {
 		ctx, web := s.t.Context(), s.web.Core()
-		if _, err := web.AddRecords(ctx, []control.RecordSpec{{Name: "db-read", TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
+		if _, err := web.Services.AddRecords(ctx, []control.RecordSpec{{Name: "db-read", TTL: 60, Priority: catalog.Master, Weight: 100}}); err != nil {
 			s.t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
 		if !slices.ContainsFunc(s.data[0].View().Name("db-read").Answers(), func(e catalog.Entry) bool { return e.Owner == s.web.Addr }) {
 			s.t.Error("the web server gets no reading clients")
 		}
-		value, version, err := web.Leases.Arbiter.Read(ctx, sim.Service)
+		value, version, err := web.Local.Leases.Arbiter.Read(ctx, sim.Service)
 		if err == nil {
-			_, err = web.Leases.Arbiter.Swap(ctx, sim.Service, version, value.Free())
+			_, err = web.Local.Leases.Arbiter.Swap(ctx, sim.Service, version, value.Free())
 		}
 		if err != nil {
 			s.t.Error(err)

@@ -113,7 +113,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the disk of HOST has no room for a copy", serverFault(func(f *sim.ServerFaults) { f.LacksRoom = true })},
 	{"the log of HOST hangs", serverFault(func(f *sim.ServerFaults) { f.LogHangs = true })},
 	{"an operator runs doctor on HOST", func(s *databaseStory, a arguments) {
-		if _, err := a.hosts[0].Core().Doctor(s.t.Context()); err != nil {
+		if _, err := a.hosts[0].Core().Survey.Doctor(s.t.Context()); err != nil {
 			s.t.Error(err)
 		}
 	}},
@@ -166,7 +166,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: lower-promise", databaseOrder(control.LowerPromise)},
 	{"on HOST: rebuild", databaseOrder(control.Rebuild)},
 	{"on HOST: recover the arbiter without HOST and HOST", func(s *databaseStory, a arguments) {
-		if err := a.hosts[0].Core().RecoverArbiter(s.t.Context(), addresses(a.hosts[1:])); err != nil {
+		if err := a.hosts[0].Core().Arbiter.RecoverArbiter(s.t.Context(), addresses(a.hosts[1:])); err != nil {
 			s.t.Fatalf("%s: %v", s.place, err)
 		}
 	}},
@@ -181,12 +181,12 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 		s.command(func(ctx context.Context) ([]control.Step, error) {
 			ctx, cancel := context.WithTimeout(ctx, a.time)
 			defer cancel()
-			return a.hosts[0].Core().Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service})
+			return a.hosts[0].Core().Orders.Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service})
 		})
 	}},
 	{"on HOST: preview the replacement", func(s *databaseStory, a arguments) {
 		s.command(func(ctx context.Context) ([]control.Step, error) {
-			steps, err := a.hosts[0].Core().Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service, DryRun: true})
+			steps, err := a.hosts[0].Core().Orders.Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service, DryRun: true})
 			if err == nil {
 				s.plan = steps[0].Plan
 			}
@@ -195,7 +195,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	}},
 	{"on HOST: confirm the replacement", func(s *databaseStory, a arguments) {
 		s.command(func(ctx context.Context) ([]control.Step, error) {
-			return a.hosts[0].Core().Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service, Plan: s.plan})
+			return a.hosts[0].Core().Orders.Order(ctx, control.Order{Action: control.Replace, Alias: sim.Service, Plan: s.plan})
 		})
 	}},
 	{"on HOST: pause with TEXT", aliasOrder("pause")},
@@ -210,7 +210,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	}},
 	{"on HOST: undrain all", func(s *databaseStory, a arguments) {
 		s.command(func(ctx context.Context) ([]control.Step, error) {
-			return a.hosts[0].Core().Order(ctx, control.Order{Action: control.Undrain})
+			return a.hosts[0].Core().Orders.Order(ctx, control.Order{Action: control.Undrain})
 		})
 	}},
 	{"on HOST: undrain", aliasOrder("undrain")},
@@ -302,20 +302,20 @@ var databaseConditions = []phrase[func(*databaseStory, arguments) string]{
 		return unless(strings.Contains(got, a.text), "it is:\n%s", got)
 	}},
 	{"why the reads on HOST has TEXT", func(s *databaseStory, a arguments) string {
-		answer, err := a.hosts[0].Core().Why(s.t.Context(), "db-read")
+		answer, err := a.hosts[0].Core().Past.Why(s.t.Context(), "db-read")
 		return unless(strings.Contains(answer.Text(time.Now()), a.text), "it is: %v\n%s", err, answer.Text(time.Now()))
 	}},
 	{"the verdict on HOST has TEXT", func(s *databaseStory, a arguments) string {
-		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()
+		got := a.hosts[0].Core().Survey.Assess(s.t.Context()).Verdict()
 		return unless(strings.Contains(got.Text, a.text), "it is %+v", got)
 	}},
 	{"the verdict on HOST lacks TEXT", func(s *databaseStory, a arguments) string {
-		got := a.hosts[0].Core().Assess(s.t.Context()).Verdict()
+		got := a.hosts[0].Core().Survey.Assess(s.t.Context()).Verdict()
 		return unless(!strings.Contains(got.Text, a.text), "it is %+v", got)
 	}},
 	{"a finding on HOST has the codes TEXT", func(s *databaseStory, a arguments) string {
 		var got []string
-		for _, f := range a.hosts[0].Core().Problems(s.t.Context()) {
+		for _, f := range a.hosts[0].Core().Survey.Problems(s.t.Context()) {
 			got = append(got, fmt.Sprint(f.Code, f.Faults.Codes()))
 		}
 		return unless(slices.Contains(got, a.text), "they are %q", got)
@@ -387,14 +387,14 @@ func serverFault(change func(*sim.ServerFaults)) func(*databaseStory, arguments)
 func databaseOrder(o control.DatabaseOrder) func(*databaseStory, arguments) {
 	return func(s *databaseStory, a arguments) {
 		s.command(func(ctx context.Context) ([]control.Step, error) {
-			return a.hosts[0].Core().OrderDatabase(ctx, sim.Service, o)
+			return a.hosts[0].Core().Databases.OrderDatabase(ctx, sim.Service, o)
 		})
 	}
 }
 
 func promote(s *databaseStory, a arguments) {
 	s.command(func(ctx context.Context) ([]control.Step, error) {
-		return a.hosts[0].Core().Promote(ctx, sim.Service, addresses(a.hosts[1:]))
+		return a.hosts[0].Core().Databases.Promote(ctx, sim.Service, addresses(a.hosts[1:]))
 	})
 }
 
@@ -405,7 +405,7 @@ func aliasOrder(action control.Action) func(*databaseStory, arguments) {
 		if len(a.hosts) > 1 {
 			o.To = a.hosts[1].Addr.String()
 		}
-		s.command(func(ctx context.Context) ([]control.Step, error) { return a.hosts[0].Core().Order(ctx, o) })
+		s.command(func(ctx context.Context) ([]control.Step, error) { return a.hosts[0].Core().Orders.Order(ctx, o) })
 	}
 }
 

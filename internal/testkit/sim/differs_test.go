@@ -25,7 +25,7 @@ func reloadWith(t *testing.T, h *sim.Host, edit func(*config.Config)) {
 // passes gives an order for a whole host, which must not fail.
 func passes(t *testing.T, h *sim.Host, action control.Action) {
 	t.Helper()
-	steps, err := h.Core().Order(t.Context(), control.Order{Action: action})
+	steps, err := h.Core().Orders.Order(t.Context(), control.Order{Action: action})
 	if err != nil || slices.ContainsFunc(steps, func(s control.Step) bool { return s.Failed }) {
 		t.Fatalf("%s on %s: %+v, %v", action, h.Addr, steps, err)
 	}
@@ -69,7 +69,7 @@ func TestMoveToDifferingHostNeedsForce(t *testing.T) {
 			t.Errorf("without --force: %v", err)
 		}
 		forced := control.Order{Action: control.Move, Alias: sim.Service, To: c.Hosts[1].Addr.String(), Force: true}
-		if steps, err := c.Hosts[2].Core().Order(t.Context(), forced); err != nil || steps[0].Failed {
+		if steps, err := c.Hosts[2].Core().Orders.Order(t.Context(), forced); err != nil || steps[0].Failed {
 			t.Errorf("with --force: %+v, %v", steps, err)
 		}
 		return c.Hosts[1]

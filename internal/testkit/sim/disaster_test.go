@@ -63,7 +63,7 @@ func (d *disasterStory) say(lines ...string) {
 // holders returns the hosts that hold the lease of a service.
 func (d *disasterStory) holders(service string) (all []netip.Addr) {
 	for _, h := range d.Hosts {
-		if h.Running() && h.Core().Leases.Token(service) != 0 {
+		if h.Running() && h.Core().Local.Leases.Token(service) != 0 {
 			all = append(all, h.Addr)
 		}
 	}
@@ -106,7 +106,7 @@ func (d *disasterStory) powerOn(site string) {
 func (d *disasterStory) promoteWithout(host int, loss control.Loss) {
 	d.place, d.began = fmt.Sprint("promote on ", host), time.Now()
 	d.command(func(ctx context.Context) ([]control.Step, error) {
-		return d.Hosts[host-1].Core().PromoteWithout(ctx, sim.Service, loss)
+		return d.Hosts[host-1].Core().Databases.PromoteWithout(ctx, sim.Service, loss)
 	})
 }
 
@@ -120,7 +120,7 @@ func (d *disasterStory) awaitVoters(hosts ...int) {
 		want = append(want, d.Hosts[n-1].Addr)
 	}
 	d.Within(30*time.Second, fmt.Sprint("the voters are ", want), func() string {
-		a, err := d.Hosts[hosts[0]-1].Core().Arbiter(d.t.Context())
+		a, err := d.Hosts[hosts[0]-1].Core().Survey.Arbiter(d.t.Context())
 		isOther := func(v control.Voter) bool {
 			return !slices.Contains(want, v.Address) || v.State != control.VoterVotes && v.State != control.VoterLeads
 		}

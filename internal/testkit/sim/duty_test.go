@@ -196,7 +196,7 @@ func TestLongTakeoverAfter(t *testing.T) {
 		c.Hosts[0].Kill()
 		for range 30 {
 			time.Sleep(time.Second)
-			for _, f := range c.Hosts[1].Core().Problems(t.Context()) {
+			for _, f := range c.Hosts[1].Core().Survey.Problems(t.Context()) {
 				if f.Code == problem.Unheard.Code {
 					t.Errorf("after %v: %v", time.Since(began), f.Code)
 				}
@@ -358,7 +358,7 @@ func TestDutyHookRanAgain(t *testing.T) {
 			}
 			return ""
 		})
-		if err := worse.Core().RunHook(t.Context(), sim.Service); err != nil {
+		if err := worse.Core().Services.RunHook(t.Context(), sim.Service); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(time.Second)
@@ -382,7 +382,7 @@ func TestDutyHookHangs(t *testing.T) {
 		if n := len(c.Hosts[1].Logged(start, "changing the duty failed")); n != 1 {
 			t.Errorf("%d log lines about the hook", n)
 		}
-		answer, err := c.Hosts[0].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[0].Core().Past.Why(t.Context(), sim.Service)
 		if want := "server-03 took over because taking over failed on server-02"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 			t.Errorf("%v, want %q:\n%s", err, want, answer.Text(time.Now()))
 		}
@@ -422,24 +422,24 @@ func TestDutyWithoutVIP(t *testing.T) {
 func TestDutyCommands(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		start := time.Now()
-		if err := c.Hosts[0].Core().DeleteRecords(context.Background(), []string{sim.Service}); err != nil {
+		if err := c.Hosts[0].Core().Services.DeleteRecords(context.Background(), []string{sim.Service}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
 		add(t, c.Hosts[0], sim.Service)
 		time.Sleep(5 * time.Second)
-		if err := c.Hosts[1].Core().DeleteRecords(context.Background(), []string{sim.Service}); err != nil {
+		if err := c.Hosts[1].Core().Services.DeleteRecords(context.Background(), []string{sim.Service}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
 		wantTimes(t, c, start, 100*time.Millisecond, 0, 2)
-		if err := c.Hosts[0].Core().RunHook(context.Background(), sim.Service); err != nil {
+		if err := c.Hosts[0].Core().Services.RunHook(context.Background(), sim.Service); err != nil {
 			t.Error(err)
 		}
 		if n := len(c.Hosts[0].Logged(start, "an operator runs the hook again")); n != 1 {
 			t.Errorf("the hook ran %d times for an operator", n)
 		}
-		if err := c.Hosts[0].Core().RunHook(context.Background(), "other"); control.KindOf(err) != control.NotFound {
+		if err := c.Hosts[0].Core().Services.RunHook(context.Background(), "other"); control.KindOf(err) != control.NotFound {
 			t.Errorf("the hook of an unknown alias: %v", err)
 		}
 		return c.Hosts[0]
@@ -531,7 +531,7 @@ func TestDutyFromOlderForm(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(20 * time.Second)
-			mixed := slices.ContainsFunc(c.Hosts[1].Core().Problems(t.Context()), func(f doctor.Finding) bool { return f.Title == "form of "+sim.Service+" differs" })
+			mixed := slices.ContainsFunc(c.Hosts[1].Core().Survey.Problems(t.Context()), func(f doctor.Finding) bool { return f.Title == "form of "+sim.Service+" differs" })
 			if mixed != (h != c.Hosts[0]) {
 				t.Errorf("the file of %s has changed, and the doctor finds different forms: %t", h.Addr, mixed)
 			}

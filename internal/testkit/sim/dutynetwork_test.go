@@ -31,7 +31,7 @@ func TestDutyPartition(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		wantTimes(t, c, healed, 0, 400*time.Millisecond, 0)
 		for _, h := range c.Hosts {
-			answer, err := h.Core().Why(t.Context(), sim.Service)
+			answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 			if want := "server-01 was active, too, from 00:00:0"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 				t.Errorf("%s: %v, want %q:\n%s", h.Addr, err, want, answer.Text(time.Now()))
 			}
@@ -333,7 +333,7 @@ func TestOutageDatesFromLostVIPLink(t *testing.T) {
 			defer h.UnplugVIP()()
 		}
 		time.Sleep(15 * time.Second)
-		if v := c.Hosts[2].Core().Assess(t.Context()).Verdict(); v.Text != "mysql-server is DOWN" || v.Since.Sub(lost).Abs() > time.Second {
+		if v := c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict(); v.Text != "mysql-server is DOWN" || v.Since.Sub(lost).Abs() > time.Second {
 			t.Errorf("the verdict is %q, since %v after the loss", v.Text, v.Since.Sub(lost))
 		}
 		return c.Hosts[0]

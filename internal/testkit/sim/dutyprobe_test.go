@@ -24,7 +24,7 @@ func TestDutyFirewall(t *testing.T) {
 		}
 		heal := c.Net.Block(sim.Partition(each...))
 		time.Sleep(time.Minute)
-		answer, err := c.Hosts[1].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[1].Core().Past.Why(t.Context(), sim.Service)
 		if want := "may not become active: another machine has the VIP: 10.0.0.1"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 			t.Errorf("%v, want %q:\n%s", err, want, answer.Text(time.Now()))
 		}

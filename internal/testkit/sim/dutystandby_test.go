@@ -123,7 +123,7 @@ func TestDutyFailedStandbys(t *testing.T) {
 
 		// The next one is repaired, too. It still counts as failed when the service of the last host dies.
 		c.Hosts[1].FailHooks(false)
-		answer, err := c.Hosts[0].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[0].Core().Past.Why(t.Context(), sim.Service)
 		if want := "If server-03 died now, server-02 would try to take over after 3 s, although on-activate failed there at "; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 			t.Errorf("%v, want %q:\n%s", err, want, answer.Text(time.Now()))
 		}

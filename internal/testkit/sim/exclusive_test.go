@@ -24,7 +24,7 @@ func TestExclusiveHostDies(t *testing.T) {
 		c.Hosts[0].Kill()
 		c.Within(5*time.Second, "the next host takes over", func() string { return c.Acts(c.Hosts[1]) })
 		wantTimes(t, c, start, 3600*time.Millisecond, 0, 1)
-		answer, err := c.Hosts[1].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[1].Core().Past.Why(t.Context(), sim.Service)
 		if want := "The quorum needs server-02 and server-03: keep them running"; err != nil || !strings.Contains(answer.Text(time.Now()), want) {
 			t.Errorf("%v, want %q in\n%s", err, want, answer.Text(time.Now()))
 		}
@@ -136,7 +136,7 @@ func TestBecomeExclusiveInPartition(t *testing.T) {
 // releases the lease.
 func TestReleaseLease(t *testing.T) {
 	exclusive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		if err := c.Hosts[1].Core().ReleaseLease(t.Context(), sim.Service, nil); err == nil {
+		if err := c.Hosts[1].Core().Arbiter.ReleaseLease(t.Context(), sim.Service, nil); err == nil {
 			t.Error("the lease of a running host was released")
 		}
 		for _, h := range c.Hosts {
@@ -152,7 +152,7 @@ func TestReleaseLease(t *testing.T) {
 		if got := c.World.VIPHolders(); len(got) > 0 {
 			t.Errorf("%v became active without an operator", got)
 		}
-		if err := c.Hosts[1].Core().ReleaseLease(t.Context(), sim.Service, nil); err != nil {
+		if err := c.Hosts[1].Core().Arbiter.ReleaseLease(t.Context(), sim.Service, nil); err != nil {
 			t.Fatal(err)
 		}
 		active := c.Hosts[2] // the first one has tried in vain, and lets others go first
@@ -205,7 +205,7 @@ func TestAllVotersReplacedAtOnce(t *testing.T) {
 		start := time.Now()
 		restart(next)
 		want := "[10.0.0.1 10.0.0.2 10.0.0.3] vote by an earlier list"
-		if a, err := next[0].Core().Arbiter(t.Context()); err != nil || !strings.HasPrefix(a.Voters[0].Problem, want) {
+		if a, err := next[0].Core().Survey.Arbiter(t.Context()); err != nil || !strings.HasPrefix(a.Voters[0].Problem, want) {
 			t.Errorf("the new voters: %+v, %v", a.Voters, err)
 		}
 		heal := c.Net.Cut(sim.Partition(addresses(old), addresses(next)))

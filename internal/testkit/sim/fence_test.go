@@ -111,7 +111,7 @@ func TestOtherWatchdog(t *testing.T) {
 			time.Sleep(fenceWait)
 			wantResets(t, c, 0, 0, 0)
 			for _, to := range []string{"server-02", "server-01"} {
-				if steps, err := h.Core().Order(t.Context(), control.Order{Action: control.Move, Alias: sim.Service, To: to}); err != nil {
+				if steps, err := h.Core().Orders.Order(t.Context(), control.Order{Action: control.Move, Alias: sim.Service, To: to}); err != nil {
 					t.Fatal(steps, err)
 				}
 				time.Sleep(5 * time.Second)
@@ -127,7 +127,7 @@ func TestOtherWatchdog(t *testing.T) {
 // testFence begins a test of the watchdog. The channel gets what the command prints at its end.
 func testFence(ctx context.Context, h *sim.Host) <-chan string {
 	printed, core := make(chan string, 1), h.Core()
-	go func() { printed <- fmt.Sprint(core.Order(ctx, control.Order{Action: control.TestFence})) }()
+	go func() { printed <- fmt.Sprint(core.Orders.Order(ctx, control.Order{Action: control.TestFence})) }()
 	return printed
 }
 
@@ -144,7 +144,7 @@ func wantIn(t *testing.T, text string, parts ...string) {
 func wantTested(t *testing.T, c *sim.Cluster, result string, more ...string) {
 	t.Helper()
 	time.Sleep(lease.Overdue(sim.WatchdogTimeout))
-	d, err := c.Hosts[1].Core().Doctor(t.Context())
+	d, err := c.Hosts[1].Core().Survey.Doctor(t.Context())
 	if err != nil || strings.Contains(d.Text(), "drained") {
 		t.Errorf("%v\n%s", err, d.Text())
 	}
@@ -253,7 +253,7 @@ func TestFenceTestRefuses(t *testing.T) {
 func TestFenceTestKeepsDrain(t *testing.T) {
 	withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		h := c.Hosts[0]
-		if steps, err := h.Core().Order(t.Context(), control.Order{Action: control.Drain, Reason: "new disks"}); err != nil {
+		if steps, err := h.Core().Orders.Order(t.Context(), control.Order{Action: control.Drain, Reason: "new disks"}); err != nil {
 			t.Fatal(steps, err)
 		}
 		testFence(t.Context(), h)

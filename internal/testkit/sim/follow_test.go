@@ -37,7 +37,7 @@ func onlyAt(c *sim.Cluster, h *sim.Host) func() string {
 func wantNoProblems(t *testing.T, c *sim.Cluster) {
 	t.Helper()
 	for _, h := range c.Hosts {
-		if all := h.Core().Problems(t.Context()); len(all) > 0 {
+		if all := h.Core().Survey.Problems(t.Context()); len(all) > 0 {
 			t.Errorf("%s lists %+v", h.Addr, all)
 		}
 	}

@@ -34,7 +34,7 @@ func TestActiveDiesWhileStandbyRestarts(t *testing.T) {
 		c.Hosts[1].Start()
 		c.Within(7*time.Second, "it takes over", func() string { return c.Acts(c.Hosts[1]) })
 		time.Sleep(20 * time.Second)
-		answer, err := c.Hosts[1].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[1].Core().Past.Why(t.Context(), sim.Service)
 		if text := answer.Text(time.Now()); err != nil || !regexp.MustCompile(`was down for (5\.[5-9]|6\.\d) s`).MatchString(text) {
 			t.Errorf("%v, want all of the outage in\n%s", err, text)
 		}
@@ -52,7 +52,7 @@ func TestReturnIsNoFirewall(t *testing.T) {
 		defer c.Net.Block(sim.Deaf(c.Hosts[2].Addr))()
 		heal()
 		hasCut := func() bool {
-			return slices.ContainsFunc(c.Hosts[0].Core().Problems(t.Context()), func(f doctor.Finding) bool { return strings.Contains(f.Text, "do not arrive") })
+			return slices.ContainsFunc(c.Hosts[0].Core().Survey.Problems(t.Context()), func(f doctor.Finding) bool { return strings.Contains(f.Text, "do not arrive") })
 		}
 		if time.Sleep(500 * time.Millisecond); hasCut() {
 			t.Error("a cut is reported at once")

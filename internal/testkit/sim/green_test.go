@@ -30,7 +30,7 @@ func wantWords(t *testing.T, text string, all ...string) {
 
 func whyText(t *testing.T, h *sim.Host) string {
 	t.Helper()
-	answer, err := h.Core().Why(t.Context(), sim.Service)
+	answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestDamagedVoter(t *testing.T) {
 		for _, h := range c.Hosts[:3] {
 			wantWords(t, whyText(t, h), "If server-01 died now, no host could take over: mysql-server would have no quorum (server-03 not voting).", "!would take over",
 				"Delete "+file+" there, then run: systemctl restart murakumo")
-			a, err := h.Core().Arbiter(t.Context())
+			a, err := h.Core().Survey.Arbiter(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -112,7 +112,7 @@ func TestRoundActivateFails(t *testing.T) {
 		c.Within(time.Minute, "the cluster comes up", func() string { return c.Settled(c.Hosts[0]) })
 		begin, asked := time.Now(), c.Hosts[2]
 		history := func() string {
-			past, err := asked.Core().History(t.Context(), sim.Service, begin)
+			past, err := asked.Core().Past.History(t.Context(), sim.Service, begin)
 			if err != nil {
 				t.Error(err)
 			}
@@ -121,7 +121,7 @@ func TestRoundActivateFails(t *testing.T) {
 		c.Hosts[1].FailHooks(true)
 		c.Hosts[0].Break()
 		time.Sleep(30 * time.Second)
-		if all := asked.Core().Problems(t.Context()); len(all) == 0 || all[0].Severity() != problem.Critical || all[0].Host != "server-02" {
+		if all := asked.Core().Survey.Problems(t.Context()); len(all) == 0 || all[0].Severity() != problem.Critical || all[0].Host != "server-02" {
 			t.Errorf("the hook is no critical problem: %+v", all)
 		}
 		const remedy = "then run there: systemctl reload murakumo"
@@ -130,7 +130,7 @@ func TestRoundActivateFails(t *testing.T) {
 
 		c.Hosts[0].Mend()
 		time.Sleep(30 * time.Second)
-		if all := asked.Core().Problems(t.Context()); len(all) > 0 {
+		if all := asked.Core().Survey.Problems(t.Context()); len(all) > 0 {
 			t.Errorf("the master is back: %+v", all)
 		}
 		wantWords(t, whyText(t, asked), "!is degraded", "was down for")
@@ -153,7 +153,7 @@ func TestFirstHostAfterPowerFailure(t *testing.T) {
 		first := c.Hosts[3]
 		first.Start()
 		for since := time.Now(); time.Since(since) < time.Minute; time.Sleep(250 * time.Millisecond) {
-			if v := first.Core().Assess(t.Context()).Verdict(); v.Level == doctor.LevelOK {
+			if v := first.Core().Survey.Assess(t.Context()).Verdict(); v.Level == doctor.LevelOK {
 				t.Fatalf("after %v, the verdict is %q", time.Since(since), v.Text)
 			}
 		}
@@ -173,7 +173,7 @@ func TestOutageOlderThanDaemons(t *testing.T) {
 				change(h)
 			}
 			time.Sleep(time.Minute)
-			return c.Hosts[0].Core().Assess(t.Context()).Verdict().Headline(time.Now())
+			return c.Hosts[0].Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now())
 		}
 		if headline := headlineAfter((*sim.Host).Break); !strings.Contains(headline, "DOWN for ") || !strings.Contains(headline, " 60 s") {
 			t.Errorf("the daemons have seen it begin, and say %q", headline)
@@ -191,11 +191,11 @@ func TestStatusAfterStandstill(t *testing.T) {
 		active, asked := c.Hosts[0], c.Hosts[2]
 		c.Hosts[1].Break()
 		time.Sleep(10 * time.Second)
-		asked.Core().Assess(t.Context())
+		asked.Core().Survey.Assess(t.Context())
 		time.AfterFunc(2*time.Second, func() { time.AfterFunc(20*time.Second, active.Unplug()) })
 		asked.Stall(6 * time.Second)
 		time.Sleep(100 * time.Millisecond)
-		if asked.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service)).State == availability.Up {
+		if asked.Core().Survey.Assess(t.Context()).Standing(availability.OfService(sim.Service)).State == availability.Up {
 			t.Error("the service is up, 4 s after its host was cut off")
 		}
 		time.Sleep(30 * time.Second)
@@ -208,14 +208,14 @@ func TestStatusAfterStandstill(t *testing.T) {
 func TestStatusBesideFlappingLink(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		flapping, asked := c.Hosts[1], c.Hosts[2]
-		level := asked.Core().Assess(t.Context()).Verdict().Level
+		level := asked.Core().Survey.Assess(t.Context()).Verdict().Level
 		if level != doctor.LevelOK {
 			t.Fatalf("before the fault: %s", level)
 		}
 		for i, want := range []doctor.Level{doctor.LevelOK, doctor.LevelUnknown} {
 			time.Sleep(2 * time.Second)
 			heal := c.Net.Cut(sim.Deaf(flapping.Addr))
-			if level = asked.Core().Assess(t.Context()).Verdict().Level; level != want {
+			if level = asked.Core().Survey.Assess(t.Context()).Verdict().Level; level != want {
 				t.Errorf("after %d missed requests: got %s, want %s", i+1, level, want)
 			}
 			heal()

@@ -89,7 +89,7 @@ func TestStandbyGoesDuringOutage(t *testing.T) {
 func firstFindingAndOthers(t *testing.T, h *sim.Host) (first, others string) {
 	t.Helper()
 	var texts []string
-	for _, f := range h.Core().Assess(t.Context()).All() {
+	for _, f := range h.Core().Survey.Assess(t.Context()).All() {
 		texts = append(texts, f.Text)
 	}
 	first, others, _ = strings.Cut(strings.Join(texts, "\n"), "\n")

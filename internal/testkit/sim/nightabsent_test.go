@@ -32,7 +32,7 @@ func TestUndrainPromisesNoData(t *testing.T) {
 		n.inject(hostDrain, n.Hosts[2])
 		n.inject(powerLoss, active)
 		time.Sleep(20 * time.Second)
-		advice := n.Hosts[1].Core().Assess(n.t.Context()).Verdict().Explanation()
+		advice := n.Hosts[1].Core().Survey.Assess(n.t.Context()).Verdict().Explanation()
 		wantWords(n.t, strings.Join(advice, "\n"), "wait for the data of a failed host, it can end the outage")
 	})
 }

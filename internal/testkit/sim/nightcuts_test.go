@@ -68,7 +68,7 @@ func TestDeafHostFailsItsCheck(t *testing.T) {
 		active.Break()
 		time.Sleep(20 * time.Second)
 		n.wantHeadline(n.Hosts[1], "DOWN")
-		causes := n.Hosts[1].Core().Assess(n.t.Context()).Verdict().Explanation()
+		causes := n.Hosts[1].Core().Survey.Assess(n.t.Context()).Verdict().Explanation()
 		wantWords(n.t, strings.Join(causes, "\n"), "to server-01 do not arrive")
 	})
 }

@@ -27,7 +27,7 @@ func TestBootBehindFirewall(t *testing.T) {
 				n.repair(off)
 				for range 20 {
 					time.Sleep(4 * time.Second)
-					a := standby.Core().Assess(t.Context())
+					a := standby.Core().Survey.Assess(t.Context())
 					if a.Standing(availability.OfService(sim.Service)).State != availability.Unknown {
 						n.wrong("the standby says: %s", a.Verdict().Headline(time.Now()))
 					}

@@ -120,7 +120,7 @@ func TestRemovalEndsIsolation(t *testing.T) {
 		n.inject(powerLoss, n.Hosts[2])
 		time.Sleep(time.Minute)
 		n.wantHeadline(n.Hosts[0], "is unknown")
-		if err := n.Hosts[0].Core().DeleteNodes(n.t.Context(), []string{"server-03"}); err != nil {
+		if err := n.Hosts[0].Core().Hosts.DeleteNodes(n.t.Context(), []string{"server-03"}); err != nil {
 			n.t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)

@@ -94,7 +94,7 @@ func TestDrainOfLastHostIsNoReason(t *testing.T) {
 		n.inject(hostDrain, n.Hosts[0])
 		crash := n.inject(serviceCrash, n.Hosts[0])
 		n.watch(10 * time.Second)
-		said := strings.Join(n.Hosts[1].Core().Assess(n.t.Context()).Verdict().Explanation(), "\n")
+		said := strings.Join(n.Hosts[1].Core().Survey.Assess(n.t.Context()).Verdict().Explanation(), "\n")
 		if strings.Contains(said, "drain") || !strings.Contains(said, "Cause: the check") {
 			n.wrong("the status says:\n%s", said)
 		}

@@ -54,7 +54,7 @@ func (n *night) judgeAgreement(h *sim.Host) {
 		return
 	}
 	past := historyOn(n.t, h, sim.Service, n.begin)
-	now, err := h.Core().Why(n.t.Context(), sim.Service)
+	now, err := h.Core().Past.Why(n.t.Context(), sim.Service)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestNameOfUnmetHosts(t *testing.T) {
 		n.inject(switchFault, third)
 		n.repair(n.inject(daemonStop, third))
 		for range 4 {
-			if _, err := third.Core().Why(n.t.Context(), sim.Service); !strings.HasPrefix(fmt.Sprint(err), "this host knows no service") {
+			if _, err := third.Core().Past.Why(n.t.Context(), sim.Service); !strings.HasPrefix(fmt.Sprint(err), "this host knows no service") {
 				n.wrong("it says: %v", err)
 			}
 			time.Sleep(10 * time.Second)

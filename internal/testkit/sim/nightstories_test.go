@@ -30,7 +30,7 @@ func (n *night) wantHistory(words ...string) {
 
 func (n *night) wantHeadline(h *sim.Host, words ...string) {
 	n.t.Helper()
-	wantWords(n.t, h.Core().Assess(n.t.Context()).Verdict().Headline(time.Now()), words...)
+	wantWords(n.t, h.Core().Survey.Assess(n.t.Context()).Verdict().Headline(time.Now()), words...)
 }
 
 // The host that looks has only facts from before the outage.

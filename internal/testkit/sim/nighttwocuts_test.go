@@ -29,7 +29,7 @@ func TestLastVoterSaysWhatToDo(t *testing.T) {
 		n.inject(powerLoss, n.Hosts[1])
 		n.inject(powerLoss, n.Hosts[2])
 		time.Sleep(20 * time.Second)
-		verdict := active.Core().Assess(n.t.Context()).Verdict()
+		verdict := active.Core().Survey.Assess(n.t.Context()).Verdict()
 		wantWords(n.t, verdict.Text, "is unknown", "no quorum on this side")
 		wantWords(n.t, strings.Join(verdict.Explanation(), "\n"), "Cause: server-01 is isolated", "If they are off, boot them")
 	})
@@ -47,7 +47,7 @@ func TestLostQuorumIsNamedOnce(t *testing.T) {
 		named := 0
 		for range 12 {
 			time.Sleep(time.Second)
-			text := n.Hosts[1].Core().Assess(t.Context()).Verdict().Text
+			text := n.Hosts[1].Core().Survey.Assess(t.Context()).Verdict().Text
 			named = max(named, strings.Count(text, "no quorum"))
 		}
 		if named != 1 {

@@ -20,7 +20,7 @@ func order(t *testing.T, h *sim.Host, o control.Order) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	steps, err := h.Core().Order(ctx, o)
+	steps, err := h.Core().Orders.Order(ctx, o)
 	if err != nil {
 		return err.Error()
 	}
@@ -51,7 +51,7 @@ func TestDrain(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.Hosts[1].Kill()
 		c.Within(10*time.Second, "the third host takes over, not the drained one", func() string { return c.Acts(c.Hosts[2]) })
-		answer, err := h.Core().Why(t.Context(), sim.Service)
+		answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 		if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "drained by an operator until ") || !strings.Contains(text, ": kernel update") {
 			t.Errorf("why: %v\n%s", err, text)
 		}
@@ -267,7 +267,7 @@ func TestFreezeNamesAbsentHosts(t *testing.T) {
 				active, absent := c.Hosts[0], c.Hosts[1]
 				want := func(action control.Action, text string) {
 					t.Helper()
-					steps, err := active.Core().Order(t.Context(), control.Order{Action: action, Alias: tc.alias})
+					steps, err := active.Core().Orders.Order(t.Context(), control.Order{Action: action, Alias: tc.alias})
 					var lines []string
 					for _, s := range steps {
 						lines = append(lines, s.Text)
@@ -307,7 +307,7 @@ func TestFreezeNamesAbsentHosts(t *testing.T) {
 func TestDoctor(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		examine := func() string {
-			d, err := c.Hosts[2].Core().Doctor(t.Context())
+			d, err := c.Hosts[2].Core().Survey.Doctor(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -323,11 +323,11 @@ func TestDoctor(t *testing.T) {
 		if want := "  packets from server-01 to server-02 do not arrive"; !strings.Contains(got, want) || strings.Contains(got, "from server-02 to server-01") {
 			t.Errorf("one direction is cut:\n%s", got)
 		}
-		if found := c.Hosts[2].Core().Problems(t.Context()); len(found) != 1 {
+		if found := c.Hosts[2].Core().Survey.Problems(t.Context()); len(found) != 1 {
 			t.Errorf("what was measured is not disproved yet: %+v", found)
 		}
 		time.Sleep(time.Minute)
-		if found := c.Hosts[2].Core().Problems(t.Context()); len(found) != 0 {
+		if found := c.Hosts[2].Core().Survey.Problems(t.Context()); len(found) != 0 {
 			t.Errorf("the hosts did not measure again: %+v", found)
 		}
 
@@ -536,7 +536,7 @@ func TestOrdersNameTheirHost(t *testing.T) {
 		order(t, c.Hosts[1], control.Order{Action: "unfreeze", Alias: sim.Service})
 		c.Hosts[2].Kill()
 		time.Sleep(20 * time.Second)
-		h, err := c.Hosts[0].Core().History(t.Context(), sim.Service, start)
+		h, err := c.Hosts[0].Core().Past.History(t.Context(), sim.Service, start)
 		for _, want := range []string{
 			"an operator on server-03 moved it from server-01 to server-02",
 			"server-01  an operator on server-03 moved it from this host to server-02",
@@ -560,7 +560,7 @@ func TestFreezeDuringTakeover(t *testing.T) {
 		c.Hosts[1].HangHooks()
 		c.Hosts[0].Kill()
 		time.Sleep(6 * time.Second)
-		steps, err := c.Hosts[2].Core().Order(t.Context(), control.Order{Action: control.Freeze, DryRun: true})
+		steps, err := c.Hosts[2].Core().Orders.Order(t.Context(), control.Order{Action: control.Freeze, DryRun: true})
 		wantWords(t, fmt.Sprint(steps, err), "a host is taking over. If that fails, no standby takes over", "!NO HOST")
 		time.Sleep(2 * time.Minute)
 		return c.Hosts[2]
@@ -571,7 +571,7 @@ func TestFreezeDuringTakeover(t *testing.T) {
 func TestFreezeOfServiceThatIsDown(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		reply := func() string {
-			steps, err := c.Hosts[0].Core().Order(t.Context(), control.Order{Action: control.Freeze, DryRun: true})
+			steps, err := c.Hosts[0].Core().Orders.Order(t.Context(), control.Order{Action: control.Freeze, DryRun: true})
 			return fmt.Sprint(steps, err)
 		}
 		wantWords(t, reply(), "no automatic changes", "!NO HOST")

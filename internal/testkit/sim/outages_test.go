@@ -152,7 +152,7 @@ func (o *outages) wrongReport(away *sim.Host) string {
 			continue
 		}
 		out := o.out()
-		past, err := h.Core().History(o.t.Context(), sim.Service, o.begin)
+		past, err := h.Core().Past.History(o.t.Context(), sim.Service, o.begin)
 		if err != nil {
 			o.t.Fatal(err)
 		}
@@ -332,7 +332,7 @@ func (x *trial) unheard() {
 func (x *trial) order(o control.Order) {
 	ctx, cancel := context.WithTimeout(x.t.Context(), 10*time.Second)
 	defer cancel()
-	if _, err := x.h.Core().Order(ctx, o); err != nil {
+	if _, err := x.h.Core().Orders.Order(ctx, o); err != nil {
 		x.did("%v", err)
 	}
 }
@@ -483,12 +483,12 @@ func (x *trial) hostRemoved() {
 		x.more += hookTakes
 	}
 	admin, host := x.Hosts[(slices.Index(x.Hosts, x.h)+1)%len(x.Hosts)].Core(), []string{x.h.Addr.String()}
-	if err := admin.DeleteNodes(x.t.Context(), host); err != nil {
+	if err := admin.Hosts.DeleteNodes(x.t.Context(), host); err != nil {
 		x.t.Fatal(err)
 	}
 	time.Sleep(missed + x.lasts)
 	x.ask(x.h)
-	_ = admin.AddNodes(x.t.Context(), host) // it does not respond yet
+	_ = admin.Hosts.AddNodes(x.t.Context(), host) // it does not respond yet
 	x.h.Start()
 }
 

@@ -16,10 +16,10 @@ func TestRefusedCommand(t *testing.T) {
 		core := c.Hosts[0].Core()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if err := core.ReplaceVoter(ctx, netip.MustParseAddr("10.0.0.8"), netip.MustParseAddr("10.0.0.9")); err == nil {
+		if err := core.Arbiter.ReplaceVoter(ctx, netip.MustParseAddr("10.0.0.8"), netip.MustParseAddr("10.0.0.9")); err == nil {
 			t.Fatal("a host that is no voter was replaced")
 		}
-		answer, err := core.Why(t.Context(), sim.Service)
+		answer, err := core.Past.Why(t.Context(), sim.Service)
 		if text := answer.Text(time.Now()); err != nil || strings.Contains(text, "replaced") || !strings.Contains(text, "an operator tried to replace the voter 10.0.0.8 by 10.0.0.9: ") {
 			t.Errorf("%v\n%s", err, text)
 		}

@@ -24,7 +24,7 @@ func TestPageOfManyHosts(t *testing.T) {
 		defer c.Stop()
 		active, standby, viewer := c.Hosts[0], c.Hosts[1], c.Hosts[len(c.Hosts)-1]
 		c.Within(time.Minute, "the first host is active", func() string { return c.Settled(active) })
-		if a := viewer.Core().Assess(t.Context()); a.Verdict().Level != doctor.LevelOK || len(a.Hosts) != len(c.Hosts) {
+		if a := viewer.Core().Survey.Assess(t.Context()); a.Verdict().Level != doctor.LevelOK || len(a.Hosts) != len(c.Hosts) {
 			t.Errorf("%d hosts, and the verdict is %+v", len(a.Hosts), a.Verdict())
 		}
 		for range 1000 {
@@ -32,7 +32,7 @@ func TestPageOfManyHosts(t *testing.T) {
 		}
 		look := func() (chronicle why.Chronicle, bytes int) {
 			before := c.Net.Sent(standby.Addr).PacketBytes
-			chronicle = viewer.Core().Chronicle(t.Context())
+			chronicle = viewer.Core().Past.Chronicle(t.Context())
 			return chronicle, int(c.Net.Sent(standby.Addr).PacketBytes - before)
 		}
 		synctest.Wait()
@@ -47,7 +47,7 @@ func TestPageOfManyHosts(t *testing.T) {
 		if t.Logf("a host sent %d bytes at first, and %d after a failover", whole, news); news*5 > whole {
 			t.Error("that is not much less")
 		}
-		fresh := c.Hosts[2].Core().Chronicle(t.Context())
+		fresh := c.Hosts[2].Core().Past.Chronicle(t.Context())
 		same := func(a, b why.Stretch) bool { return a.State == b.State && a.Host == b.Host && a.From.Equal(b.From) }
 		if got, want := second.Lanes[sim.Service], fresh.Lanes[sim.Service]; !slices.EqualFunc(got, want, same) || got[len(got)-1].Host != "server-02" {
 			t.Errorf("from the news: %v\nfrom whole journals: %v", got, want)

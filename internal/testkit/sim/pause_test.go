@@ -46,12 +46,12 @@ func TestPauseOfDatabase(t *testing.T) {
 			}
 		}
 		told := func() string {
-			answer, err := one.Core().Why(t.Context(), sim.Service)
+			answer, err := one.Core().Past.Why(t.Context(), sim.Service)
 			if err != nil {
 				t.Fatal(err)
 			}
 			text := "\n" + answer.Summary[0] + "\n"
-			for _, f := range one.Core().Problems(t.Context()) {
+			for _, f := range one.Core().Survey.Problems(t.Context()) {
 				text += f.Text + ". " + f.Remedy + "\n"
 			}
 			return text
@@ -78,10 +78,10 @@ func TestPauseOfDatabase(t *testing.T) {
 		const refused = "To end the pause: mrkmctl resume " + sim.Service
 		want(do("move"), refused)
 		want(order(t, one, control.Order{Action: "drain"}), refused)
-		_, err := one.Core().Promote(t.Context(), sim.Service, nil)
+		_, err := one.Core().Databases.Promote(t.Context(), sim.Service, nil)
 		errs := []error{err}
 		for _, o := range []control.DatabaseOrder{control.Adopt, control.Rebuild, control.AcceptLoss} {
-			_, err := one.Core().OrderDatabase(t.Context(), sim.Service, o)
+			_, err := one.Core().Databases.OrderDatabase(t.Context(), sim.Service, o)
 			errs = append(errs, err)
 		}
 		for i, err := range errs {

@@ -57,7 +57,7 @@ func TestEachSiteFailsOverAlone(t *testing.T) {
 		c.Within(time.Second, "fra takes no address of ams", held(c, fra))
 		time.Sleep(20 * time.Second)
 		wantWords(t, whyText(t, fra), "Site ams: No host that responds is active")
-		if got := fra.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service)).State; got != availability.Up {
+		if got := fra.Core().Survey.Assess(t.Context()).Standing(availability.OfService(sim.Service)).State; got != availability.Up {
 			t.Errorf("the service is %v", got)
 		}
 		ams.Start()

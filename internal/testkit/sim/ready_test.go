@@ -20,7 +20,7 @@ func awaitReady(t *testing.T, h *sim.Host, limit time.Duration) string {
 	t.Helper()
 	var lines []string
 	ctx := control.WithProgress(context.Background(), func(s control.Step) { lines = append(lines, s.Text) })
-	steps, err := h.Core().Order(ctx, control.Order{Action: control.Ready, Seconds: limit.Seconds()})
+	steps, err := h.Core().Orders.Order(ctx, control.Order{Action: control.Ready, Seconds: limit.Seconds()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 func pastText(t *testing.T, h *sim.Host, since time.Time) string {
 	t.Helper()
-	past, err := h.Core().History(t.Context(), sim.Service, since)
+	past, err := h.Core().Past.History(t.Context(), sim.Service, since)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func pastText(t *testing.T, h *sim.Host, since time.Time) string {
 // wantWayOut checks that the first finding ends the outage with a command, and that all are critical.
 func wantWayOut(t *testing.T, h *sim.Host, command string, reasons int) {
 	t.Helper()
-	all := h.Core().Problems(t.Context())
+	all := h.Core().Survey.Problems(t.Context())
 	if len(all) != reasons || !all[0].EndsOutage || !all[reasons-1].Down {
 		t.Fatalf("want %d critical findings, the way out first: %+v", reasons, all)
 	}
@@ -70,7 +70,7 @@ func TestHeldBackInOutage(t *testing.T) {
 		begin := time.Now()
 		active.Break()
 		time.Sleep(10 * time.Second)
-		first := other.Core().Problems(t.Context())[0]
+		first := other.Core().Survey.Problems(t.Context())[0]
 		wantWords(t, first.Text+". "+first.Remedy, "server-01 holds mysql-server back", "mrkmctl move mysql-server")
 		order(t, other, control.Order{Action: "move", Alias: sim.Service})
 		c.Within(5*time.Second, "move ends the outage", func() string { return c.Acts(other) })
@@ -125,7 +125,7 @@ func TestPlannedWork(t *testing.T) {
 		expect := func(level doctor.Level, words string) {
 			t.Helper()
 			time.Sleep(30 * time.Second)
-			got := active.Core().Assess(t.Context()).Verdict()
+			got := active.Core().Survey.Assess(t.Context()).Verdict()
 			if wantWords(t, got.Text, words); got.Level != level {
 				t.Errorf("want %s: %+v", level, got)
 			}
@@ -170,7 +170,7 @@ func TestEqualFaultsAreOneLine(t *testing.T) {
 		}
 		c.Start()
 		time.Sleep(15 * time.Second)
-		all := c.Hosts[0].Core().Problems(t.Context())
+		all := c.Hosts[0].Core().Survey.Problems(t.Context())
 		if len(all) != 2 {
 			t.Fatalf("%d findings, the last one %+v", len(all), all[len(all)-1])
 		}
@@ -186,7 +186,7 @@ func TestWrongHostRemoved(t *testing.T) {
 		order(t, third, control.Order{Action: "drain"})
 		c.Hosts[1].Kill()
 		time.Sleep(4 * time.Second)
-		if err := third.Core().DeleteNodes(t.Context(), []string{"server-01"}); err != nil {
+		if err := third.Core().Hosts.DeleteNodes(t.Context(), []string{"server-01"}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(30 * time.Second)

@@ -44,11 +44,11 @@ func TestRecoverArbiterWhileActive(t *testing.T) {
 			h.Start()
 		}
 		time.Sleep(10 * time.Second)
-		if err := one.Core().RecoverArbiter(t.Context(), addresses(voters)); err != nil {
+		if err := one.Core().Arbiter.RecoverArbiter(t.Context(), addresses(voters)); err != nil {
 			t.Fatal(err)
 		}
 		c.Within(3*time.Second, "the arbiter knows who may act", func() string {
-			a, err := one.Core().Arbiter(t.Context())
+			a, err := one.Core().Survey.Arbiter(t.Context())
 			if err != nil || len(a.Leases) != 1 || a.Leases[0].Holder != one.Addr {
 				return control.ArbiterText(a)
 			}
@@ -82,11 +82,11 @@ func TestRecoverWithOtherVoters(t *testing.T) {
 			h.Start()
 		}
 		time.Sleep(20 * time.Second)
-		a, err := here[0].Core().Arbiter(t.Context())
+		a, err := here[0].Core().Survey.Arbiter(t.Context())
 		if want := "run this on 10.0.0.3: mrkmctl recover-arbiter 10.0.0.1,10.0.0.2"; err != nil || !strings.HasSuffix(a.Advice, want) {
 			t.Errorf("%v, want %q in\n%s", err, want, control.ArbiterText(a))
 		}
-		if err := here[0].Core().RecoverArbiter(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "10.0.0.1 does not answer") {
+		if err := here[0].Core().Arbiter.RecoverArbiter(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "10.0.0.1 does not answer") {
 			t.Errorf("recovered without a word about the others: %v", err)
 		}
 		time.Sleep(20 * time.Second)

@@ -16,7 +16,7 @@ func TestTooOldRelease(t *testing.T) {
 	oneActiveWith(t, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		reported := func() (text string) {
 			time.Sleep(2 * time.Second) // so long a host keeps the facts of others
-			for _, f := range c.Hosts[0].Core().Problems(t.Context()) {
+			for _, f := range c.Hosts[0].Core().Survey.Problems(t.Context()) {
 				if f.Code == problem.EarlierRelease.Code {
 					text += f.Text + ". " + f.Remedy
 				}
@@ -24,7 +24,7 @@ func TestTooOldRelease(t *testing.T) {
 			return text
 		}
 		synctest.Wait()
-		old, last := c.Hosts[1].Core(), c.Hosts[2].Core()
+		old, last := c.Hosts[1].Core().Local, c.Hosts[2].Core().Local
 		present := old.Version
 		old.Version = func() string { return "37f6e20b" }
 		last.Version = func() string { return compat.Last().Name }

@@ -148,7 +148,7 @@ func TestAddressConflictIgnoresSender(t *testing.T) {
 			t.Fatal(err)
 		}
 		var hosts []string
-		for _, f := range receiver.Core().Problems(t.Context()) {
+		for _, f := range receiver.Core().Survey.Problems(t.Context()) {
 			if f.Code == problem.AddressConflict.Code {
 				hosts = append(hosts, f.Host)
 			}

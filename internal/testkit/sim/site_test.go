@@ -43,7 +43,7 @@ func TestSitesAreRemembered(t *testing.T) {
 // whySite returns what a host says about a site.
 func whySite(t *testing.T, h *sim.Host, site string) string {
 	t.Helper()
-	answer, err := h.Core().Why(t.Context(), site)
+	answer, err := h.Core().Past.Why(t.Context(), site)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestIfSiteGoes(t *testing.T) {
 					h.Kill()
 				}
 				time.Sleep(time.Minute)
-				service, _ := far.Core().Assess(t.Context()).Service(sim.Service)
+				service, _ := far.Core().Survey.Assess(t.Context()).Service(sim.Service)
 				if serves := slices.ContainsFunc(service.Candidates, roster.Candidate.Serves); serves != tt.survives {
 					t.Errorf("a host serves: %t\n%s", serves, whyText(t, far))
 				}

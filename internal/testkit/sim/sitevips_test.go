@@ -85,7 +85,7 @@ func nearestAnswer(h *sim.Host) map[netip.Addr]bool {
 // obeys gives an order, which must not fail.
 func obeys(t *testing.T, h *sim.Host, o control.Order) {
 	t.Helper()
-	steps, err := h.Core().Order(t.Context(), o)
+	steps, err := h.Core().Orders.Order(t.Context(), o)
 	if err != nil || slices.ContainsFunc(steps, func(s control.Step) bool { return s.Failed }) {
 		t.Fatalf("%+v on %s: %+v, %v", o, h.Addr, steps, err)
 	}

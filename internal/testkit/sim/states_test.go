@@ -20,7 +20,7 @@ import (
 // These tests compare the state of a service, and its history, with what has happened.
 
 func standingOn(t *testing.T, h *sim.Host) doctor.Standing {
-	return h.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service))
+	return h.Core().Survey.Assess(t.Context()).Standing(availability.OfService(sim.Service))
 }
 
 // findsState returns "" if a host finds the service in a state.
@@ -33,7 +33,7 @@ func findsState(t *testing.T, h *sim.Host, want availability.State) func() strin
 
 func historyOn(t *testing.T, h *sim.Host, name string, since time.Time) why.History {
 	t.Helper()
-	history, err := h.Core().History(t.Context(), name, since)
+	history, err := h.Core().Past.History(t.Context(), name, since)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestNeverServed(t *testing.T) {
 			h.Start()
 		}
 		time.Sleep(20 * time.Second)
-		answer, err := c.Hosts[1].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[1].Core().Past.Why(t.Context(), sim.Service)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -164,7 +164,7 @@ func TestIsolatedHostDoesNotKnow(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		c.Holds(time.Second, "it does not know", findsState(t, alone, availability.Unknown))
 		c.Holds(time.Second, "the others do", findsState(t, c.Hosts[1], availability.Up))
-		s := control.StatusOf(alone.Core().Assess(t.Context()), nil, nil).Services[0]
+		s := control.StatusOf(alone.Core().Survey.Assess(t.Context()), nil, nil).Services[0]
 		if s.State != "down" || s.Availability != availability.Unknown || s.Word() != "unknown" {
 			t.Errorf("programs read the state of earlier releases, and people the new word: %+v", s)
 		}
@@ -322,7 +322,7 @@ func TestNameOfDrainedHost(t *testing.T) {
 		time.Sleep(time.Minute)
 		begin, drained, failing := time.Now(), c.Hosts[0], c.Hosts[1]
 		order := func(o control.Order) {
-			if _, err := drained.Core().Order(t.Context(), o); err != nil {
+			if _, err := drained.Core().Orders.Order(t.Context(), o); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -383,7 +383,7 @@ func TestNameLosesItsHosts(t *testing.T) {
 				began := time.Now()
 				story.last(c)
 				time.Sleep(20 * time.Second)
-				v := c.Hosts[2].Core().Assess(t.Context()).Verdict()
+				v := c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict()
 				if v.State != availability.Down || v.Since.Sub(began).Abs() > 5*time.Second {
 					t.Errorf("20 s after the last host: %s", v.Headline(time.Now()))
 				}

@@ -37,7 +37,7 @@ func TestStaticNameKeepsAnAddress(t *testing.T) {
 		since := time.Now()
 		c.Hosts[2].Break()
 		time.Sleep(20 * time.Second)
-		if verdict := c.Hosts[0].Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
+		if verdict := c.Hosts[0].Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
 			t.Errorf("the verdict is %v: %q", verdict.Level, verdict.Text)
 		}
 		wantWords(t, historyOn(t, c.Hosts[0], "nas", since).Text(), "no outage")
@@ -77,7 +77,7 @@ func TestStaticNameIsDown(t *testing.T) {
 		failed := time.Now()
 		c.Hosts[2].Break()
 		time.Sleep(20 * time.Second)
-		verdict := asked.Core().Assess(t.Context()).Verdict()
+		verdict := asked.Core().Survey.Assess(t.Context()).Verdict()
 		wantWords(t, verdict.Headline(time.Now()), "nas is DOWN for 2")
 		wantWords(t, verdict.Explanation()[0], "static name nas, because its check fails on server-03")
 		wantWords(t, historyOn(t, asked, "nas", since).Text(), "Cause: the health check on server-03 failed")
@@ -85,7 +85,7 @@ func TestStaticNameIsDown(t *testing.T) {
 		mended := time.Now()
 		c.Hosts[2].Mend()
 		time.Sleep(10 * time.Second)
-		if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelOK {
+		if verdict := asked.Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelOK {
 			t.Errorf("afterwards, the verdict is %q", verdict.Text)
 		}
 		wantOutage(t, historyOn(t, asked, "nas", since), failed, mended)
@@ -113,7 +113,7 @@ func TestStaticNameLosesItsLine(t *testing.T) {
 		}
 		wantOK := func(when string) {
 			t.Helper()
-			if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelOK {
+			if verdict := asked.Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelOK {
 				t.Errorf("%s, the verdict is %q", when, verdict.Text)
 			}
 		}
@@ -122,10 +122,10 @@ func TestStaticNameLosesItsLine(t *testing.T) {
 		wantOK("while another host has the name")
 
 		failed := reload(last, withoutLine)
-		verdict := asked.Core().Assess(t.Context()).Verdict()
+		verdict := asked.Core().Survey.Assess(t.Context()).Verdict()
 		wantWords(t, verdict.Headline(time.Now()), "nas is DOWN for")
 		wantWords(t, verdict.Explanation()[0], "static name nas")
-		answer, err := asked.Core().Why(t.Context(), "nas")
+		answer, err := asked.Core().Past.Why(t.Context(), "nas")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +169,7 @@ func TestWildcardReplacesCheckedName(t *testing.T) {
 				}
 			}
 			time.Sleep(10 * time.Second)
-			return c.Hosts[0].Core().Assess(t.Context()).Verdict().Text
+			return c.Hosts[0].Core().Survey.Assess(t.Context()).Verdict().Text
 		}
 		wantWords(t, dropLine(), "!DOWN")
 		wantWords(t, dropLine(), "nas.lan is DOWN")
@@ -195,7 +195,7 @@ func TestStaticAddressJoinsService(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(20 * time.Second)
-			return c.Hosts[1].Core().Assess(t.Context()).Select(func(f doctor.Finding) bool { return f.Code == "static-joins" })
+			return c.Hosts[1].Core().Survey.Assess(t.Context()).Select(func(f doctor.Finding) bool { return f.Code == "static-joins" })
 		}
 		line := func(name string, a netip.Addr) func(*config.Config) {
 			return func(cfg *config.Config) { cfg.Static.Hosts = []hosts.Line{{Addr: a, Names: []string{name}}} }
@@ -208,7 +208,7 @@ func TestStaticAddressJoinsService(t *testing.T) {
 			t.Errorf("with a line that DNS ignores: %+v", found)
 		}
 		wantWords(t, fmt.Sprintf("%+v", after(line("nas", retired))), "the key static has nas with 10.0.9.9")
-		if verdict := c.Hosts[1].Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
+		if verdict := c.Hosts[1].Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
 			t.Errorf("the verdict is %v: %q", verdict.Level, verdict.Text)
 		}
 		rule := failover.HealthRule{Interval: time.Second, Timeout: time.Second, Rise: 1, Fall: 2}
@@ -244,7 +244,7 @@ func TestHeadlineAfterRareChecks(t *testing.T) {
 					t.Helper()
 					time.Sleep(after)
 					for _, h := range c.Hosts {
-						wantWords(t, h.Core().Assess(t.Context()).Verdict().Headline(time.Now()), want)
+						wantWords(t, h.Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now()), want)
 					}
 				}
 				wantHeadline(20*time.Second, "is DOWN for up to 2")

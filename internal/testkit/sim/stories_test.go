@@ -234,12 +234,12 @@ func TestDeletedDuringPartition(t *testing.T) {
 		c.Within(10*time.Second, "all know both", func() string { return knows(c, "deleted") + knows(c, "kept") })
 		heal := c.Net.Cut(sim.Partition(halves(c)))
 		time.Sleep(time.Second)
-		if err := near.Core().DeleteRecords(t.Context(), []string{"deleted"}); err != nil {
+		if err := near.Core().Services.DeleteRecords(t.Context(), []string{"deleted"}); err != nil {
 			t.Error(err)
 		}
 		add(t, near, "brief")
 		time.Sleep(time.Minute)
-		if err := near.Core().DeleteRecords(t.Context(), []string{"brief"}); err != nil {
+		if err := near.Core().Services.DeleteRecords(t.Context(), []string{"brief"}); err != nil {
 			t.Error(err)
 		}
 		heal()
@@ -285,7 +285,7 @@ func halves(c *sim.Cluster) (a, b []netip.Addr) {
 
 func add(t *testing.T, h *sim.Host, name string) {
 	t.Helper()
-	_, err := h.Core().AddRecords(context.Background(), []control.RecordSpec{{Name: name, TTL: 60, Priority: catalog.Master, Weight: 100}})
+	_, err := h.Core().Services.AddRecords(context.Background(), []control.RecordSpec{{Name: name, TTL: 60, Priority: catalog.Master, Weight: 100}})
 	if err != nil {
 		t.Fatal(err)
 	}

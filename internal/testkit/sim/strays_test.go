@@ -58,7 +58,7 @@ func TestOrdinaryNameBesideVIP(t *testing.T) {
 				t.Errorf("%s names it %d times in its log", h.Addr, n)
 			}
 		}
-		found, err := c.Hosts[1].Core().Doctor(t.Context())
+		found, err := c.Hosts[1].Core().Survey.Doctor(t.Context())
 		if err != nil || len(found.Findings) != 1 || !strings.HasPrefix(found.Findings[0].Text, "the name mysql-server belongs to other hosts, so its records on server-01") {
 			t.Errorf("--doctor: %v\n%s", err, found.Text())
 		}
@@ -121,7 +121,7 @@ func TestHostGetsNewAddress(t *testing.T) {
 		before.Kill()
 		after.Start()
 		report := func() string {
-			answer, err := other.Core().Why(t.Context(), "all")
+			answer, err := other.Core().Past.Why(t.Context(), "all")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -133,14 +133,14 @@ func TestHostGetsNewAddress(t *testing.T) {
 		}
 		wantWords(t, report(), "a host with another address has that name now", "mrkmctl delete-node "+before.Addr.String())
 
-		if about, err := other.Core().Why(t.Context(), name); err != nil || !strings.Contains(about.Text(time.Now()), after.Addr.String()) {
+		if about, err := other.Core().Past.Why(t.Context(), name); err != nil || !strings.Contains(about.Text(time.Now()), after.Addr.String()) {
 			t.Errorf("%v, want the host with the new address in\n%s", err, about.Text(time.Now()))
 		}
 
-		if err := other.Core().DeleteNodes(t.Context(), []string{name}); err == nil || !strings.Contains(err.Error(), before.Addr.String()+" (dead)") {
+		if err := other.Core().Hosts.DeleteNodes(t.Context(), []string{name}); err == nil || !strings.Contains(err.Error(), before.Addr.String()+" (dead)") {
 			t.Errorf("removing by name: %v", err)
 		}
-		if err := other.Core().DeleteNodes(t.Context(), []string{before.Addr.String()}); err != nil {
+		if err := other.Core().Hosts.DeleteNodes(t.Context(), []string{before.Addr.String()}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
@@ -165,7 +165,7 @@ func TestDrainedHostGetsNewAddress(t *testing.T) {
 		before.Shutdown()
 		after.Start()
 		time.Sleep(15 * time.Second)
-		answer, err := c.Hosts[0].Core().Why(t.Context(), "all")
+		answer, err := c.Hosts[0].Core().Past.Why(t.Context(), "all")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -216,7 +216,7 @@ func TestHostTakesNameOfService(t *testing.T) {
 		c.Start()
 		defer c.Stop()
 		time.Sleep(time.Minute)
-		if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
+		if verdict := asked.Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelInfo {
 			t.Errorf("before, the verdict is %v: %q", verdict.Level, verdict.Text)
 		}
 		rename := func(name string) {
@@ -229,10 +229,10 @@ func TestHostTakesNameOfService(t *testing.T) {
 		since := time.Now()
 		rename("api")
 		const cause = "the host 10.0.0.4 has taken the name of the service api"
-		if verdict := asked.Core().Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelCritical {
+		if verdict := asked.Core().Survey.Assess(t.Context()).Verdict(); verdict.Level != doctor.LevelCritical {
 			t.Errorf("the verdict is %v: %q", verdict.Level, verdict.Text)
 		}
-		answer, err := asked.Core().Why(t.Context(), "api")
+		answer, err := asked.Core().Past.Why(t.Context(), "api")
 		if err != nil {
 			t.Fatal(err)
 		}

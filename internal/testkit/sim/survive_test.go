@@ -22,7 +22,7 @@ import (
 func statusText(t *testing.T, h *sim.Host) string {
 	t.Helper()
 	var text strings.Builder
-	if err := cli.WriteStatus(&text, control.StatusOf(h.Core().Assess(t.Context()), nil, nil)); err != nil {
+	if err := cli.WriteStatus(&text, control.StatusOf(h.Core().Survey.Assess(t.Context()), nil, nil)); err != nil {
 		t.Fatal(err)
 	}
 	return strings.Join(strings.Fields(text.String()), " ")
@@ -30,7 +30,7 @@ func statusText(t *testing.T, h *sim.Host) string {
 
 func diagnosis(t *testing.T, h *sim.Host) doctor.Diagnosis {
 	t.Helper()
-	d, err := h.Core().Doctor(t.Context())
+	d, err := h.Core().Survey.Doctor(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func diagnosis(t *testing.T, h *sim.Host) doctor.Diagnosis {
 // drainRefusals drains a host, and returns the lines because of which the exit status is 1.
 func drainRefusals(t *testing.T, h *sim.Host) string {
 	t.Helper()
-	steps, err := h.Core().Order(t.Context(), control.Order{Action: control.Drain})
+	steps, err := h.Core().Orders.Order(t.Context(), control.Order{Action: control.Drain})
 	if err != nil {
 		t.Error(err)
 	}
@@ -76,7 +76,7 @@ func TestNoVoterToSpare(t *testing.T) {
 			wantWords(t, whyText(t, h), "no host could take over: "+outlook, "The quorum needs server-01 and server-02", "!ready to take over")
 			wantWords(t, diagnosis(t, h).Text(), warning, "Do not stop this host", outlook)
 		}
-		about, err := active.Core().Why(t.Context(), "server-02")
+		about, err := active.Core().Past.Why(t.Context(), "server-02")
 		if err != nil {
 			t.Fatal(err)
 		}

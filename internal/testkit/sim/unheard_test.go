@@ -55,7 +55,7 @@ func TestMuteActiveHost(t *testing.T) {
 func TestDoctorOnSlowNetwork(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		c.Net.SetDelay(300*time.Millisecond, 300*time.Millisecond)
-		d, err := c.Hosts[2].Core().Doctor(t.Context())
+		d, err := c.Hosts[2].Core().Survey.Doctor(t.Context())
 		if err != nil || len(d.Findings) == 0 {
 			t.Fatalf("%v: %+v", err, d)
 		}
@@ -139,7 +139,7 @@ func TestLengthFromLastHeartbeat(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		headlineAfter := func(d time.Duration) string {
 			time.Sleep(d)
-			return c.Hosts[2].Core().Assess(t.Context()).Verdict().Headline(time.Now())
+			return c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now())
 		}
 		c.Hosts[1].Break()
 		c.Hosts[2].Break()

@@ -40,7 +40,7 @@ func reloadUnitCheck(t *testing.T, h *sim.Host, text string) {
 func wantState(t *testing.T, c *sim.Cluster, want availability.State) {
 	t.Helper()
 	if got := stateOn(t, c.Hosts[2]); got != want {
-		t.Errorf("the service is %v, want %v: %+v", got, want, c.Hosts[2].Core().Problems(t.Context()))
+		t.Errorf("the service is %v, want %v: %+v", got, want, c.Hosts[2].Core().Survey.Problems(t.Context()))
 	}
 }
 

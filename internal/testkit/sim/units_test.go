@@ -79,7 +79,7 @@ func wantResets(t *testing.T, c *sim.Cluster, want ...int) {
 // wantInWhy checks what mrkmctl why prints on a host.
 func wantInWhy(t *testing.T, h *sim.Host, parts ...string) {
 	t.Helper()
-	answer, err := h.Core().Why(t.Context(), sim.Service)
+	answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +215,7 @@ func TestUnitRestartedByOthers(t *testing.T) {
 			h.EditUnit("server", change)
 			time.Sleep(3 * time.Second)
 		}
-		answer, err := h.Core().Why(t.Context(), sim.Service)
+		answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -260,7 +260,7 @@ func TestUnitIsStartedByOthers(t *testing.T) {
 		time.Sleep(40 * time.Second)
 		h.EditUnit("server", func(u *sim.Unit) { u.State, u.StartFails = systemd.Running, "" })
 		c.Within(4*time.Second, "the service is up", func() string {
-			if a := h.Core().Assess(t.Context()); a.Standing(availability.OfService(sim.Service)).State != availability.Up {
+			if a := h.Core().Survey.Assess(t.Context()); a.Standing(availability.OfService(sim.Service)).State != availability.Up {
 				return a.Verdict().Text
 			}
 			return ""
@@ -316,7 +316,7 @@ func TestFenceWithoutArbiter(t *testing.T) {
 		c.Hosts[3].Kill()
 		c.Hosts[4].Kill()
 		time.Sleep(time.Minute)
-		if c.Hosts[0].Core().Leases.Arbiter.Works() {
+		if c.Hosts[0].Core().Local.Leases.Arbiter.Works() {
 			t.Error("the arbiter works")
 		}
 		wantStory(t, c, starts(1))

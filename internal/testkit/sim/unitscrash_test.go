@@ -65,7 +65,7 @@ func TestFenceCrashInSecondTakeover(t *testing.T) {
 func TestFenceMoveWithReset(t *testing.T) {
 	withUnits(t, true, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		busyFor(c.Hosts[0], time.Minute)
-		steps, err := c.Hosts[2].Core().Order(t.Context(), control.Order{Action: "move", Alias: sim.Service, To: c.Hosts[1].Addr.String()})
+		steps, err := c.Hosts[2].Core().Orders.Order(t.Context(), control.Order{Action: "move", Alias: sim.Service, To: c.Hosts[1].Addr.String()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,7 @@ func withoutStandbys(c *sim.Cluster) {
 }
 
 func stateOn(t *testing.T, h *sim.Host) availability.State {
-	return h.Core().Assess(t.Context()).Standing(availability.OfService(sim.Service)).State
+	return h.Core().Survey.Assess(t.Context()).Standing(availability.OfService(sim.Service)).State
 }
 
 // crashLoop kills the last unit of a host, and again whenever it has run for some time. It returns how
@@ -71,7 +71,7 @@ func becomesUp(t *testing.T, c *sim.Cluster, limit time.Duration) {
 
 func historySince(t *testing.T, h *sim.Host, since time.Time) string {
 	t.Helper()
-	history, err := h.Core().History(t.Context(), sim.Service, since)
+	history, err := h.Core().Past.History(t.Context(), sim.Service, since)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestUnitDiesAtEachStart(t *testing.T) {
 		if shown := crashLoop(t, c.Hosts[0], 300*time.Millisecond, 30); len(shown) != 1 || shown[availability.Down] == 0 {
 			t.Errorf("the states were %v", shown)
 		}
-		if v := c.Hosts[2].Core().Assess(t.Context()).Verdict(); v.Text != "mysql-server is DOWN" || v.Since.Sub(began).Abs() > 2*time.Second {
+		if v := c.Hosts[2].Core().Survey.Assess(t.Context()).Verdict(); v.Text != "mysql-server is DOWN" || v.Since.Sub(began).Abs() > 2*time.Second {
 			t.Errorf("the verdict is %q, since %v after the first death", v.Text, v.Since.Sub(began))
 		}
 		wantWords(t, historySince(t, c.Hosts[2], began), "1 outage", "Not resolved", "!Resolved at")
@@ -228,7 +228,7 @@ func TestUnitDiesAtOnceAfterFailover(t *testing.T) {
 		c.Hosts[0].Kill()
 		c.Within(time.Minute, "the units have started", func() string { return runsOn(c, next) })
 		crashLoop(t, next, 200*time.Millisecond, 5)
-		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for")
+		wantWords(t, next.Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for")
 		wantWords(t, historySince(t, next, began), "1 outage", "signal 9", "!mysql-server was down")
 		return next
 	})
@@ -347,7 +347,7 @@ func TestUnitSaysWhyItFails(t *testing.T) {
 		const line = "last line of a failed start: Address already in use"
 		wantInWhy(t, c.Hosts[2], line, "journalctl -e -u server")
 		for host, want := range map[*sim.Host][]string{h: {"server"}, c.Hosts[2]: nil} { // a host shows only its own log
-			if answer, err := host.Core().Why(t.Context(), sim.Service); err != nil || !slices.Equal(answer.FailedUnits, want) {
+			if answer, err := host.Core().Past.Why(t.Context(), sim.Service); err != nil || !slices.Equal(answer.FailedUnits, want) {
 				t.Errorf("the failed units: got %q, %v, want %q", answer.FailedUnits, err, want)
 			}
 		}
@@ -383,7 +383,7 @@ func TestHookRunsAgainAfterDeath(t *testing.T) {
 		active, began := c.Hosts[0], time.Now()
 		active.EditUnit("server", kill)
 		time.Sleep(20 * time.Second)
-		if err := active.Core().RunHook(t.Context(), sim.Service); err != nil {
+		if err := active.Core().Services.RunHook(t.Context(), sim.Service); err != nil {
 			t.Fatal(err)
 		}
 		for range 30 {

@@ -226,7 +226,7 @@ func TestUnreachedStays(t *testing.T) {
 			setWayOf(c, c.Hosts[1], sim.Dropped)
 		}, availability.Down, "only one host tests it, and that one may be cut off itself"},
 		"frozen": {3, func(t *testing.T, c *sim.Cluster) {
-			if _, err := c.Hosts[0].Core().Order(t.Context(), control.Order{Action: "freeze", Alias: sim.Service}); err != nil {
+			if _, err := c.Hosts[0].Core().Orders.Order(t.Context(), control.Order{Action: "freeze", Alias: sim.Service}); err != nil {
 				t.Fatal(err)
 			}
 			firewallOn(c, c.Hosts[0])

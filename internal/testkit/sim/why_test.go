@@ -23,7 +23,7 @@ var clocks = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d)?|down f
 // wantWhy compares the explanation that a host gives, without its times.
 func wantWhy(t *testing.T, h *sim.Host, want string) {
 	t.Helper()
-	answer, err := h.Core().Why(t.Context(), sim.Service)
+	answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestLastResponse(t *testing.T) {
 		time.Sleep(time.Minute)
 		for _, h := range c.Hosts[1:] {
 			wantWords(t, whyText(t, h), "has not responded since "+killed.Local().Format(time.TimeOnly))
-			for _, f := range h.Core().Problems(t.Context()) {
+			for _, f := range h.Core().Survey.Problems(t.Context()) {
 				if f.Kind == problem.KindDead && killed.Sub(f.Since).Abs() > time.Second {
 					t.Errorf("%s since %v, but it was killed at %v", f.Text, f.Since, killed)
 				}
@@ -64,7 +64,7 @@ func TestCrashBeforeQuickReturn(t *testing.T) {
 				time.Sleep(time.Second)
 				active.Start()
 				time.Sleep(time.Minute)
-				history, err := c.Hosts[1].Core().History(t.Context(), sim.Service, since)
+				history, err := c.Hosts[1].Core().Past.History(t.Context(), sim.Service, since)
 				if err != nil || len(history.Periods) != 1 {
 					t.Fatalf("got %+v, %v; want one outage", history.Periods, err)
 				}
@@ -91,14 +91,14 @@ func TestWhyDeletedEverywhere(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		for _, h := range c.Hosts {
-			if err := h.Core().DeleteRecords(t.Context(), []string{sim.Service}); err != nil {
+			if err := h.Core().Services.DeleteRecords(t.Context(), []string{sim.Service}); err != nil {
 				t.Fatal(err)
 			}
 		}
 		time.Sleep(10 * time.Second)
-		_, err := c.Hosts[0].Core().Why(t.Context(), sim.Service)
+		_, err := c.Hosts[0].Core().Past.Why(t.Context(), sim.Service)
 		wantWords(t, fmt.Sprint(err), "mrkmctl delete has removed it", "mrkmctl add")
-		if v := c.Hosts[0].Core().Assess(t.Context()).Verdict(); v.Level != "warning" || !strings.Contains(v.Text, "so clients get no address") {
+		if v := c.Hosts[0].Core().Survey.Assess(t.Context()).Verdict(); v.Level != "warning" || !strings.Contains(v.Text, "so clients get no address") {
 			t.Errorf("the verdict is %+v", v)
 		}
 	})
@@ -175,7 +175,7 @@ func wantIncidents(t *testing.T, c *sim.Cluster, begin time.Time) {
 	t.Helper()
 	none, _, _ := c.World.VIPTimes(begin)
 	for _, h := range c.Hosts {
-		past, err := h.Core().History(t.Context(), sim.Service, begin)
+		past, err := h.Core().Past.History(t.Context(), sim.Service, begin)
 		if err != nil || len(past.Incidents) != 2 {
 			t.Fatalf("%s: %v\n%s", h.Addr, err, past.Text())
 		}
@@ -197,17 +197,17 @@ func TestOneDirectionBlocked(t *testing.T) {
 		heal := c.Net.Cut(func(from, to netip.Addr) bool { return from == one && to == two })
 		time.Sleep(10 * time.Second)
 		for _, h := range c.Hosts {
-			found, err := h.Core().Doctor(t.Context())
+			found, err := h.Core().Survey.Doctor(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			if len(found.Findings) != 1 || found.Findings[0].Text != "packets from server-01 to server-02 do not arrive" {
 				t.Errorf("%s finds:\n%s", h.Addr, found.Text())
 			}
-			if got := h.Core().Problems(t.Context()); len(got) != 1 || got[0].Text != "packets from server-01 to server-02 do not arrive" {
+			if got := h.Core().Survey.Problems(t.Context()); len(got) != 1 || got[0].Text != "packets from server-01 to server-02 do not arrive" {
 				t.Errorf("%s knows without measuring: %+v", h.Addr, got)
 			}
-			answer, err := h.Core().Why(t.Context(), sim.Service)
+			answer, err := h.Core().Past.Why(t.Context(), sim.Service)
 			if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-01  the daemon started") || !strings.Contains(text, "server-02  the daemon started") {
 				t.Errorf("%s explains: %v\n%s", h.Addr, err, text)
 			}
@@ -222,11 +222,11 @@ func TestDoctorOfServices(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		want := func(texts ...string) {
 			t.Helper()
-			found, err := c.Hosts[0].Core().Doctor(t.Context())
+			found, err := c.Hosts[0].Core().Survey.Doctor(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, findings := range [][]doctor.Finding{found.Findings, c.Hosts[0].Core().Problems(t.Context())} {
+			for _, findings := range [][]doctor.Finding{found.Findings, c.Hosts[0].Core().Survey.Problems(t.Context())} {
 				var got []string
 				for _, f := range findings {
 					got = append(got, f.Text)
@@ -285,7 +285,7 @@ func TestFirewallBeforeActiveHost(t *testing.T) {
 				heal()
 				time.Sleep(30 * time.Second)
 				for _, h := range c.Hosts {
-					past, err := h.Core().History(t.Context(), sim.Service, begin)
+					past, err := h.Core().Past.History(t.Context(), sim.Service, begin)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -307,12 +307,12 @@ func TestWrongKeyIsKnown(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		for h, remedy := range map[*sim.Host]string{other: "Give it the auth-key of server-02, then run there: systemctl reload murakumo", stranger: "When the keys are the same, run there: systemctl reload murakumo. Until then,"} {
-			found, err := h.Core().Doctor(t.Context())
+			found, err := h.Core().Survey.Doctor(t.Context())
 			if text := found.Text(); err != nil || !strings.Contains(text, " is not in the cluster: its auth-key differs from that of ") || !strings.Contains(text, remedy) {
 				t.Errorf("%s finds: %v\n%s", h.Addr, err, text)
 			}
 		}
-		answer, err := other.Core().Why(t.Context(), sim.Service)
+		answer, err := other.Core().Past.Why(t.Context(), sim.Service)
 		if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-01  master     is not in the cluster: its auth-key differs from that of ") {
 			t.Errorf("%s explains: %v\n%s", other.Addr, err, text)
 		}
@@ -336,7 +336,7 @@ func TestSinceOfAFault(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		off.Start()
 		time.Sleep(30 * time.Second)
-		found := c.Hosts[0].Core().Problems(t.Context())
+		found := c.Hosts[0].Core().Survey.Problems(t.Context())
 		if len(found) != 1 {
 			t.Errorf("found %v", found)
 		}
@@ -352,11 +352,11 @@ func TestSinceOfAFault(t *testing.T) {
 // TestWhyRemoved: somebody removed the alias from the active host. The others explain that, although that host no longer has the alias.
 func TestWhyRemoved(t *testing.T) {
 	oneActive(t, func(t *testing.T, c *sim.Cluster) *sim.Host {
-		if err := c.Hosts[0].Core().DeleteRecords(t.Context(), []string{sim.Service}); err != nil {
+		if err := c.Hosts[0].Core().Services.DeleteRecords(t.Context(), []string{sim.Service}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		answer, err := c.Hosts[2].Core().Why(t.Context(), sim.Service)
+		answer, err := c.Hosts[2].Core().Past.Why(t.Context(), sim.Service)
 		if text := answer.Text(time.Now()); err != nil || !strings.Contains(text, "server-02 took over because an operator removed the service from server-01.") ||
 			!strings.Contains(text, "but mrkmctl delete has removed it there") {
 			t.Errorf("%v\n%s", err, text)

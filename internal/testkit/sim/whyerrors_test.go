@@ -24,7 +24,7 @@ func TestTakeoverFailsAfterFailedStop(t *testing.T) {
 		order(t, first, control.Order{Action: control.Move, Alias: sim.Service})
 		time.Sleep(20 * time.Second)
 		var all []string
-		for _, f := range first.Core().Problems(t.Context()) {
+		for _, f := range first.Core().Survey.Problems(t.Context()) {
 			all = append(all, f.Text)
 		}
 		wantWords(t, strings.Join(all, "\n"), "server-01 failed to take over mysql-server: taking over failed")

@@ -41,7 +41,7 @@ func TestHeadlineWithoutTakeover(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.Hosts[0].Kill()
 		time.Sleep(5 * time.Second)
-		wantWords(t, next.Core().Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for 5 s")
+		wantWords(t, next.Core().Survey.Assess(t.Context()).Verdict().Headline(time.Now()), "DOWN for 5 s")
 		next.Mend()
 		c.Within(time.Minute, "the takeover", func() string { return c.Acts(next) })
 		return next

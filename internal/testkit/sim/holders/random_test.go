@@ -139,7 +139,7 @@ func (w *world) faults(h, o *sim.Host, d time.Duration) []fault {
 			w.locked(func() { w.excused[w.last] = time.Now().Add(3 * s) })
 			ctx, cancel := context.WithTimeout(w.t.Context(), 3*s)
 			defer cancel()
-			_, _ = h.Core().Order(ctx, control.Order{Action: "move", Alias: sim.Service}) // other faults can prevent it
+			_, _ = h.Core().Orders.Order(ctx, control.Order{Action: "move", Alias: sim.Service}) // other faults can prevent it
 		}},
 		// These lose packets in one direction.
 		{"deaf", func() { during(d, w.deaf(h)) }},

@@ -1,0 +1,135 @@
+package orders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"murakumo/internal/core/roster"
+	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/runner"
+	"murakumo/internal/lib/shell"
+	"murakumo/internal/node/dbduty"
+	"murakumo/internal/report/control"
+)
+
+// This file prepares the planned move of a database, while its primary still serves.
+
+const (
+	// prepareTime is how long a command waits for a checkpoint and a replica, unless it names a time.
+	prepareTime = time.Minute
+	// prepareStopTime is how long a daemon that stops waits for them. It cannot refuse.
+	prepareStopTime = 20 * time.Second
+)
+
+// handover returns the preparation of a move to one host, or without one to any that is ready.
+func (c *Moves) handover(ctx context.Context, alias string, from, to netip.Addr) runner.Handover {
+	return runner.Handover{
+		Primary: from, Name: c.Names.Label,
+		Serves: func() bool {
+			n, _ := c.Names.Service(alias).Candidate(from)
+			return n.Serves()
+		},
+		Candidates: func() (hosts []netip.Addr) {
+			ready := c.Names.Service(alias).Select(func(n roster.Candidate) bool {
+				return n.Address != from && n.Readiness == roster.Ready && (!to.IsValid() || n.Address == to)
+			})
+			slices.SortFunc(ready, func(a, b roster.Candidate) int { return cmp.Compare(a.Turn, b.Turn) })
+			for _, n := range ready {
+				hosts = append(hosts, n.Address)
+			}
+			return hosts
+		},
+		QueryServer: func(ctx context.Context, host netip.Addr) (database.Source, error) {
+			return dbduty.Find(ctx, c.Peers, host, alias)
+		},
+		Checkpoint: func(ctx context.Context) time.Duration {
+			end, _ := ctx.Deadline()
+			args := dbduty.CheckpointArgs{Alias: alias, Limit: time.Until(end)}
+			took, _ := dbduty.CheckpointRequest.Ask(ctx, c.Peers, from, args) // without a reply, it has made none
+			return took
+		},
+		OnWait: func(waits string) { control.Tell(ctx, control.Step{Alias: alias, Text: "waits for " + waits}) },
+	}
+}
+
+// preparation is what a command asks of prepare.
+type preparation struct {
+	only  bool // no other host than the planned one is chosen
+	force bool // a checkpoint may fail
+	limit time.Duration
+}
+
+// prepare prepares the move of an alias, and returns the host that is to take over. That is the
+// planned one if the alias has no database.
+func (c *Moves) prepare(ctx context.Context, s roster.Service, from, planned netip.Addr, how preparation) (netip.Addr, error) {
+	if !s.IsExclusive() { // it has no database
+		return planned, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, how.limit)
+	defer cancel()
+	h := c.handover(ctx, s.Name, from, hostIf(how.only, planned))
+	h.Force = how.force
+	to, err := h.Prepare(ctx)
+	switch {
+	case errors.Is(err, database.ErrCheckpointFails):
+		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: the log of the server there has the reason. It may not start again, "+
+			"and its replicas may have the same damage. Nothing was changed. To move it all the same, also before a drain or a restart: mrkmctl move %s %s --force",
+			s.Name, c.Names.Label(from), err, shell.Word(s.Name), shell.Word(c.Names.Label(planned)))
+	case errors.Is(err, runner.ErrNoCandidate):
+		return to, control.Errorf(control.Conflict, "%s stays on %s, because %w: mrkmctl why %s", s.Name, c.Names.Label(from), err, shell.Word(s.Name))
+	case err != nil:
+		return to, control.Errorf(control.Conflict, "%s stays on %s, because clients would have to wait for %w. Nothing was changed. "+
+			"Try again later, or wait longer than %v: mrkmctl move %s --for 10m", s.Name, c.Names.Label(from), err, how.limit, shell.Word(s.Name))
+	}
+	return cmp.Or(to, planned), nil
+}
+
+// preview returns the host that prepare would probably return, and words about its wait.
+func (c *Moves) preview(ctx context.Context, s roster.Service, from, planned netip.Addr, only bool) (netip.Addr, string) {
+	if !s.IsExclusive() {
+		return planned, ""
+	}
+	to, waits := c.handover(ctx, s.Name, from, hostIf(only, planned)).Preview(ctx)
+	if waits != "" {
+		waits = fmt.Sprintf(", but first waits for %s, and refuses if that takes too long", waits)
+	}
+	return cmp.Or(to, planned), waits
+}
+
+func hostIf(wanted bool, host netip.Addr) netip.Addr {
+	if wanted {
+		return host
+	}
+	return netip.Addr{}
+}
+
+// PrepareStop prepares the moves of the databases whose primary is here, because the daemon stops.
+func (c *Moves) PrepareStop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, prepareStopTime)
+	defer cancel()
+	var preparing sync.WaitGroup
+	for alias, db := range c.LocalDatabases.Describe() {
+		next, exists := c.Names.Service(alias).Standby()
+		if !exists || db.Role != dbreport.RolePrimary || db.Paused != "" {
+			continue
+		}
+		h := c.handover(ctx, alias, c.View().Self(), next.Address) // nobody holds the others back
+		h.Force = true
+		h.OnWait = func(waits string) {
+			c.Log.Info("stopping: the primary serves while it waits", "alias", alias, "for", waits)
+		}
+		preparing.Go(func() {
+			if _, err := h.Prepare(ctx); err != nil {
+				c.Log.Info("stopping: the move of the database is not prepared", "alias", alias, "reason", err)
+			}
+		})
+	}
+	preparing.Wait()
+}

@@ -1,0 +1,50 @@
+package orders
+
+import (
+	"context"
+	"net/netip"
+
+	"murakumo/internal/cluster/arbiter"
+	"murakumo/internal/cluster/call"
+)
+
+// Requests for orders. Where the arguments are a string, they are the alias.
+var (
+	// NonceRequest returns a nonce for one order that must not count twice, such as a holdRequest.
+	NonceRequest = call.Declare[call.Nothing, string]("nonce", call.Direct)
+	// holdRequest begins or ends a hold on a host. It returns "", or why the host refuses.
+	holdRequest = call.DeclareGuarded[HoldArgs, string]("hold", func(a HoldArgs) string { return a.Alias })
+	// waiveRequest lets a replica count as ready although it would fail clients, or ends that.
+	waiveRequest = call.DeclareGuarded[waiveArgs, call.Nothing]("waive", func(a waiveArgs) string { return a.Alias })
+	// workRequest returns what a host does to its database server.
+	workRequest = call.Declare[string, *work]("pause", call.Direct)
+	// leasesRequest returns the leases as a host remembers them.
+	leasesRequest = call.Declare[call.Nothing, map[string]arbiter.Lease]("leases", call.Direct)
+	// lossRequest returns why the database server of a host would not start again after a planned
+	// stop. It returns "" if the server would start, or if that is not known.
+	lossRequest = call.Declare[string, string]("stop", call.Direct)
+)
+
+// HandleRequests sets the handlers of the requests that this part serves.
+func (c *Holds) HandleRequests() {
+	NonceRequest.Handle(c.Peers, func(context.Context, netip.Addr, call.Nothing) string {
+		return c.Nonces.issue()
+	})
+	holdRequest.Handle(c.Peers, c.handleHold)
+	workRequest.Handle(c.Peers, c.handleWork)
+}
+
+// HandleRequests sets the handlers of the requests that this part serves.
+func (c *Moves) HandleRequests() {
+	waiveRequest.Handle(c.Peers, c.handleWaive)
+	lossRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, alias string) string {
+		return c.ownLoss(ctx, alias)
+	})
+}
+
+// HandleRequests sets the handlers of the requests that this part serves.
+func (c *Arbiter) HandleRequests() {
+	leasesRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) map[string]arbiter.Lease {
+		return c.Leases.Known(ctx)
+	})
+}

@@ -1,0 +1,169 @@
+package orders
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/roster"
+	"murakumo/internal/node/dbduty"
+	"murakumo/internal/report/control"
+)
+
+// This file keeps planned work from making a replica the primary that would fail clients.
+
+// recheckTimeout is how long each of the two rounds of a recheck waits. For a host that takes longer,
+// its last comparison counts.
+const recheckTimeout = 3 * time.Second
+
+// comparisons are what the replicas of a database have just found.
+type comparisons map[netip.Addr]dbduty.Comparison
+
+// recheck makes the hosts of a database examine their servers and compare them, because an operator
+// may have edited a file a moment ago. It returns when the table shows the result.
+func (c *Moves) recheck(ctx context.Context, alias string) comparisons {
+	s := c.Names.Service(alias)
+	_, isHere := s.Candidate(c.View().Self())
+	if !s.IsExclusive() || isHere && c.LocalDatabases.Get(alias) == nil { // it has no database
+		return nil
+	}
+	var mu sync.Mutex // guards responding and found
+	var responding []roster.Candidate
+	found := comparisons{}
+	// Nobody waits for a primary that does not work.
+	worthAsking := s.Select(func(n roster.Candidate) bool { return n.IsAlive() && (n.Healthy || !n.HasDuty()) })
+	askEach(ctx, worthAsking, func(ctx context.Context, n roster.Candidate) {
+		if _, err := dbduty.ExamineRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && !n.HasDuty() {
+			mu.Lock()
+			defer mu.Unlock()
+			responding = append(responding, n)
+		}
+	})
+	askEach(ctx, responding, func(ctx context.Context, n roster.Candidate) {
+		if reply, err := dbduty.CompareRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && reply != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			found[n.Address] = *reply
+		}
+	})
+	c.Survey.Forget()
+	c.awaitTable(ctx, alias, found)
+	return found
+}
+
+// askEach asks hosts at the same time.
+func askEach(ctx context.Context, hosts []roster.Candidate, ask func(context.Context, roster.Candidate)) {
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	for _, n := range hosts {
+		asking.Go(func() { ask(ctx, n) })
+	}
+}
+
+// awaitTable waits for a moment until the hosts have published what they have found.
+func (c *Moves) awaitTable(ctx context.Context, alias string, found comparisons) {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	isOutdated := func(n roster.Candidate) bool {
+		f, isKnown := found[n.Address]
+		return f.Fails != "" && n.Readiness == roster.Ready || isKnown && f == dbduty.Comparison{} && n.Unready
+	}
+	for ctx.Err() == nil {
+		view := c.View()
+		if !slices.ContainsFunc(roster.ServiceOf(view, alias, nil).Candidates, isOutdated) {
+			return
+		}
+		select {
+		case <-view.Superseded():
+		case <-ctx.Done():
+		}
+	}
+}
+
+// onlyFails reports whether nothing speaks against a host but that it would fail clients.
+func (found comparisons) onlyFails(n roster.Candidate) bool {
+	f := found[n.Address]
+	return f.Fails != "" && !f.Unready && n.Readiness >= roster.Doubtful && !n.HookFailed() && !n.Refused
+}
+
+// failing describes the hosts that could take over an alias, and would fail clients. It returns "" if
+// there is none.
+func (c *Moves) failing(alias string, found comparisons) string {
+	var all []string
+	for _, host := range slices.SortedFunc(maps.Keys(found), netip.Addr.Compare) {
+		if n, _ := c.Names.Service(alias).Candidate(host); found[host].Fails != "" && n.Readiness >= roster.Doubtful {
+			all = append(all, n.Label()+" would fail clients, because "+found[host].Fails)
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
+// AllFail describes the hosts that could take over an alias if all of them would fail clients. Otherwise
+// it returns "".
+func (c *Moves) AllFail(ctx context.Context, alias string) string {
+	found := c.recheck(ctx, alias)
+	mayServe := func(n roster.Candidate) bool {
+		return !n.HasDuty() && n.Readiness >= roster.Doubtful && found[n.Address].Fails == ""
+	}
+	if slices.ContainsFunc(c.Names.Service(alias).Candidates, mayServe) {
+		return ""
+	}
+	return c.failing(alias, found)
+}
+
+// refuseFailing returns the error for a move to a host that would fail clients.
+func refuseFailing(alias string, n roster.Candidate, fails string) error {
+	otherwise := "To move all the same: mrkmctl move " + alias + " " + n.Label() + " --force"
+	if n.Reserved { // only promote leads there
+		otherwise = "If it differs on purpose, list it under may-differ there, and reload murakumo"
+	}
+	return control.Errorf(control.Conflict, "%s would fail clients of %s, so nothing was moved: %s. Correct that on %[1]s, and run this command again. %[4]s",
+		n.Label(), alias, fails, otherwise)
+}
+
+// waiveArgs let a replica count as ready for some seconds although it would fail clients; 0 ends that.
+type waiveArgs struct {
+	Nonce   string  `json:"nonce"` // see HoldArgs
+	Alias   string  `json:"alias"`
+	Seconds float64 `json:"seconds,omitempty"`
+	User    string  `json:"user,omitempty"`
+	// Demoted has the reasons to waive in place of that, for a host of any service.
+	Demoted catalog.Demotion `json:"demoted,omitempty"`
+	// Remote waives, in place of that, that the host is in another site than the primary.
+	Remote bool `json:"remote,omitempty"`
+}
+
+func (c *Moves) handleWaive(_ context.Context, from netip.Addr, args waiveArgs) call.Nothing {
+	lasts := time.Duration(args.Seconds * float64(time.Second))
+	switch db := c.LocalDatabases.Get(args.Alias); {
+	case !c.Nonces.Use(args.Nonce):
+	case args.Demoted != 0:
+		c.Duties.WaiveDemotion(args.Alias, args.Demoted, lasts)
+	case db != nil && args.Remote:
+		db.Orders().AdmitMove(lasts)
+	case db != nil:
+		if args.Seconds > 0 {
+			c.Log.Info("database: a forced move leads to this host, which would fail clients", "alias", args.Alias, "user", args.User, "peer", from)
+		}
+		db.Waive(lasts)
+	}
+	return call.Nothing{}
+}
+
+// waive sends a waiveRequest. The table shows whether it has worked.
+func (c *Moves) waive(ctx context.Context, host netip.Addr, args waiveArgs) {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	var err error
+	if args.Nonce, err = NonceRequest.Ask(ctx, c.Peers, host, call.Nothing{}); err == nil {
+		_, _ = waiveRequest.Ask(ctx, c.Peers, host, args)
+	}
+}

@@ -1,0 +1,53 @@
+package survey
+
+import (
+	"murakumo/internal/core/catalog"
+	"murakumo/internal/core/problem"
+	"murakumo/internal/host/machine"
+)
+
+// routeProblem returns why the kernel has no working route to a host that is missed, or that misses this one; "": it has one.
+func (c *Local) routeProblem(m catalog.Member) string {
+	isMissed := !c.Gossip.Hears(m.Owner) || c.IsDeaf(m.Owner)
+	if c.Simulated || !isMissed || m.Status != catalog.Alive && m.Status != catalog.Dead {
+		return ""
+	}
+	at := c.Gossip.At(m.Owner)
+	if why := machine.RouteProblem(c.View().Self(), at); why != "" {
+		return why + ", for " + at.Addr().String() // the address can be the mistake
+	}
+	return c.overlap(m.Owner)
+}
+
+// overlap returns which network takes the packets for a host that runs and misses them. An overlap can be intended, so it
+// says nothing about a host that is silent.
+func (c *Local) overlap(host catalog.Owner) string {
+	if !c.IsDeaf(host) {
+		return ""
+	}
+	return machine.Overlap(c.View().Self(), host)
+}
+
+// lostRoutes returns the services of this host whose virtual IPs have lost their default route. Nothing moves because
+// of that: all hosts can have lost it, and the clients can all be in the subnet.
+func (c *Local) lostRoutes() (all []problem.Problem) {
+	isCut := c.defaultRoutes.Look()
+	if isCut == nil {
+		return nil
+	}
+	for _, d := range c.Config().Duties {
+		if own, _ := c.Names.Service(d.Name).Candidate(c.View().Self()); !own.Serves() {
+			continue
+		}
+		for _, v := range d.VIPs {
+			lost := problem.LostRoute{Alias: d.Name, Family: "IPv6"}
+			if v.Prefix.Addr().Is4() {
+				lost.Family = "IPv4"
+			}
+			if isCut(v.Prefix.Addr()) {
+				all = append(all, problem.DefaultRouteLost.With(lost))
+			}
+		}
+	}
+	return all
+}
