@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,7 +14,6 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/shell"
 	"murakumo/internal/report/control"
-	"murakumo/internal/report/why"
 )
 
 // freeze keeps a duty where it is, or ends that, on all living nodes that have the alias.
@@ -95,23 +93,4 @@ func (c *Holds) notReached(o control.Order, hosts []roster.Host) []control.Step 
 	}
 	text := fmt.Sprintf("not reached: %s. %s: run this command again when it is back", strings.Join(absent, ", "), effect)
 	return []control.Step{{Alias: o.Alias, Text: text}}
-}
-
-// stillTended says for the databases and units of an alias, or of all (""), what a freeze does not stop.
-func (c *Holds) stillTended(ctx context.Context, alias string) (steps []control.Step) {
-	all := map[string]*why.Database{}
-	for _, databases := range c.Survey.Databases(ctx) {
-		maps.Copy(all, databases)
-	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if (alias == "" || alias == name) && all[name] != nil && all[name].Paused == "" {
-			steps = append(steps, control.Step{Alias: name, Text: "that is only about which host is active: the daemons still start, stop and repair its servers. To work on these: mrkmctl pause " + name})
-		}
-	}
-	for _, d := range c.Config().Duties {
-		if _, paused := c.State.Pause(d.Name); (alias == "" || alias == d.Name) && len(d.Units) > 0 && !paused {
-			steps = append(steps, control.Step{Alias: d.Name, Text: "the active host still restarts its units. To work on these: mrkmctl pause " + d.Name})
-		}
-	}
-	return steps
 }

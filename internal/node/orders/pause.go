@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/rules"
 	"murakumo/internal/report/control"
+	"murakumo/internal/report/why"
 )
 
 // This file pauses a database, or units. Each host of the service stores its own pause, and learns none from others. So a pause needs all of them, and a host
@@ -237,4 +239,23 @@ func (c *Holds) RefusePaused(alias string) error {
 		return nil
 	}
 	return control.Errorf(control.Conflict, "%s is paused, so nothing was changed. mrkmctl why %[1]s shows who works on its servers. To end the pause: mrkmctl resume %[1]s", alias)
+}
+
+// stillTended says for the databases and units of an alias, or of all (""), what a freeze does not stop.
+func (c *Holds) stillTended(ctx context.Context, alias string) (steps []control.Step) {
+	all := map[string]*why.Database{}
+	for _, databases := range c.Survey.Databases(ctx) {
+		maps.Copy(all, databases)
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if (alias == "" || alias == name) && all[name] != nil && all[name].Paused == "" {
+			steps = append(steps, control.Step{Alias: name, Text: "that is only about which host is active: the daemons still start, stop and repair its servers. To work on these: mrkmctl pause " + name})
+		}
+	}
+	for _, d := range c.Config().Duties {
+		if _, paused := c.State.Pause(d.Name); (alias == "" || alias == d.Name) && len(d.Units) > 0 && !paused {
+			steps = append(steps, control.Step{Alias: d.Name, Text: "the active host still restarts its units. To work on these: mrkmctl pause " + d.Name})
+		}
+	}
+	return steps
 }
