@@ -202,9 +202,9 @@ func (c Congestion) isProvedBy(sign streak, now time.Time) bool {
 
 // Hardship is a time in which clients are not served. The zero value: all are.
 type Hardship struct {
-	Since time.Time `json:"since,omitzero"`
+	Since time.Time
 	// Total reports that no client is served. Otherwise some may be.
-	Total bool `json:"total,omitempty"`
+	Total bool
 }
 
 // Lasts reports whether clients are not served now.

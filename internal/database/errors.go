@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/lib/window"
 )
 
@@ -22,8 +23,8 @@ type ErrorCount struct {
 
 // ClientErrors are errors that have taken the place of writes. The zero value: there are none.
 type ClientErrors struct {
-	Since time.Time `json:"since,omitzero"`
-	What  string    `json:"what,omitempty"` // see [ErrorCount]
+	Since time.Time
+	What  string // see [ErrorCount]
 }
 
 // Writes are steady if steadyPolls have shown some within steadyWithin.
@@ -95,7 +96,9 @@ func (w *errorWatch) countPoll(errors int, hasWritten bool, now time.Time) {
 
 // explainsErrors reports whether the polls show why clients fail.
 func (c Congestion) explainsErrors(s Status) bool {
-	return c.LockWaits().Lasts() || c.Refusals().Lasts() || c.unacknowledged.lasts(c.polledAt) || s.NoWrites.Any() || s.ShutsOut.Any()
+	isCongested := c.LockWaits().Lasts() || c.Refusals().Lasts() || c.unacknowledged.lasts(c.polledAt)
+	harmsClients := func(p problem.Problem) bool { return p.Harm() != problem.Harmless }
+	return isCongested || s.NoWrites.Any() || slices.ContainsFunc(s.Problems, harmsClients)
 }
 
 // Errors returns those that have taken the place of writes, and go on.

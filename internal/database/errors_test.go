@@ -67,7 +67,7 @@ func TestErrors(t *testing.T) {
 			case 'r', 'R':
 				status.NoWrites = problem.Faults{{}}
 			case 's':
-				status.ShutsOut = problem.Faults{{}}
+				status.Problems = []problem.Problem{problem.ShutOut.With(problem.AliasDetail{})}
 			case 'a':
 				status.PendingAcks = "the same commits"
 			}

@@ -122,9 +122,9 @@ type Status struct {
 	// Unready is why a promotion would probably fail. The driver checks this on a replica, so that
 	// operators learn of it before a takeover.
 	Unready problem.Faults
-	// ShutsOut is why clients cannot connect to a primary. Its first fault has [problem.Fault.Clients].
-	// It is only for operators.
-	ShutsOut problem.Faults
+	// Problems are those that the poll has found, and on which no rule decides. Operators see them
+	// while the server works as the primary or as a replica.
+	Problems []problem.Problem
 	// Withheld is why a replica holds back what it has received, at this moment. HaltReplication waits
 	// for that. It is only for operators.
 	Withheld problem.Faults
@@ -140,7 +140,7 @@ type Status struct {
 	PendingAcks string
 	Stall       problem.Faults
 	// Unsent is why a primary sends nothing to connected replicas, if the cause is on the primary.
-	// It is only for operators.
+	// It is only for operators. The sync group decides which problem it causes.
 	Unsent problem.Faults
 	// RestartReason is why a replica has to restart, or "". The next HaltReplication restarts it.
 	RestartReason RestartReason

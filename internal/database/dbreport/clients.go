@@ -12,13 +12,13 @@ import (
 // This file has the problems of a server that works, and still serves no clients.
 
 var (
-	crowded = Define[problem.AliasDetail](problem.Row{
+	Crowded = Define[problem.AliasDetail](problem.Row{
 		Code: "crowded", Severity: problem.Critical, Clients: problem.SomeClients, Flickers: true,
 		Title: "the database of {alias} on {host} refuses new clients", Reason: "{detail}",
 		Remedy: "Look for a client that does not close its connections. Otherwise raise max_connections, first on the replicas. Redis calls it maxclients.",
 	})
-	shutsDown = Define[problem.AliasDetail](problem.Row{
-		Code: "shuts-down", Severity: problem.Critical, Clients: problem.AllClients, Explains: []problem.Code{silent.Code}, FromLastGood: true,
+	ShutsDown = Define[problem.AliasDetail](problem.Row{
+		Code: "shuts-down", Severity: problem.Critical, Clients: problem.AllClients, Explains: []problem.Code{Silent.Code}, FromLastGood: true,
 		Title: "the database of {alias} on {host} shuts down, and refuses new clients", Reason: "{detail}",
 		Remedy: "The daemon completes the shutdown, and a host takes over. In a pause it does not: end the open sessions, or run: mrkmctl resume {alias}",
 	})
@@ -52,71 +52,38 @@ var LockCodes = []problem.Code{locked.Code, lockWaits.Code}
 
 const findHolder = "Look for a long transaction there, such as a migration or a backup, and end it if it may be ended."
 
-// LockWaits are the clients that wait for a lock for too long.
-type LockWaits struct {
-	database.Hardship
-	Waiting   int `json:"waiting"`
-	Connected int `json:"connected"`
-	// Full reports that the server refuses new clients, too.
-	Full bool `json:"full,omitempty"`
-	// Holder names the lock and the client that holds it, if the driver has found them.
-	Holder problem.Faults `json:"holder_faults,omitempty"`
-}
-
 // Holder is the client that other clients wait for. The zero value: it is not known.
 type Holder struct {
+	// Faults name the lock and the client that holds it.
 	Faults problem.Faults
-	// AllTables is set instead of Faults if no table can be written.
-	AllTables *Lock
+	// AllTables is set instead of Faults if no table can be written. It is the product's own problem,
+	// which counts while the polls show that clients wait.
+	AllTables *problem.Problem
 }
 
-// Lock is a lock of a client on all tables.
-type Lock struct {
-	Connection string `json:"connection"` // its number, for KILL
-	User       string `json:"user"`
-	Client     string `json:"client"`  // the host
-	Seconds    int    `json:"seconds"` // how long other clients have waited
-}
-
-// AddCongestion adds what the polls of the server show about its clients.
-func (x *Examination) AddCongestion(c database.Congestion, holder Holder) {
-	x.Crowded = c.Refusal
-	x.Refusals = c.Refusals()
-	x.ClientErrors = c.Errors()
-	if waits := c.LockWaits(); waits.Lasts() {
-		x.Locked = holder.AllTables
-		x.LockWaits = LockWaits{
-			Hardship:  waits,
-			Waiting:   c.Clients.Waiting,
-			Connected: c.Clients.Connected,
-			Full:      c.Clients.Full != "",
-			Holder:    holder.Faults,
-		}
-	}
-}
-
-// clientProblems returns why clients are not served, for each service that sends them to this host.
+// ClientProblems returns why clients are not served, for each service that sends them to this host.
 // Readers come to a primary that has no replica. A lock there may block only writers.
-func (h Host) clientProblems(alias string) List {
-	x, d := h.Examined, h.Summary
-	all := slices.Concat(x.refusalProblems(alias), x.lockProblems(alias))
+func (d Summary) ClientProblems(alias string, c database.Congestion, holder Holder) List {
+	all := slices.Concat(refusalProblems(alias, c), lockProblems(alias, c, holder))
 	switch {
 	case d.Read == "":
 		return all
-	case d.Role == RoleReplica:
-		return slices.Concat(all, x.refusalProblems(d.Read), x.lockProblems(d.Read))
-	case len(d.Confirming) == 0:
-		return slices.Concat(all, x.refusalProblems(d.Read))
+	case d.Role == RoleReplica && holder.AllTables == nil: // a lock on all tables lets readers pass
+		return slices.Concat(all, refusalProblems(d.Read, c), lockProblems(d.Read, c, holder))
+	case d.Role == RoleReplica, len(d.Confirming) == 0:
+		return slices.Concat(all, refusalProblems(d.Read, c))
 	}
 	return all
 }
 
-// errorProblems returns the errors of clients, unless one of the known problems already says why they fail.
-func (h Host) errorProblems(alias string, known List) (all List) {
-	errors := h.Examined.ClientErrors
-	isExplained := slices.ContainsFunc(known, func(p problem.Problem) bool { return p.Alias == alias && p.Harm() != problem.Harmless })
-	all.Add(!errors.Since.IsZero() && !isExplained, failsWriters.With(problem.AliasDetail{Alias: alias, Detail: errors.What, Since: errors.Since}))
-	return all
+// ErrorProblems returns the errors of clients, unless one of the known problems already says why
+// they fail.
+func ErrorProblems(alias string, errors database.ClientErrors, known List) List {
+	explains := func(p problem.Problem) bool { return p.Alias == alias && p.Harm() != problem.Harmless }
+	if errors.Since.IsZero() || slices.ContainsFunc(known, explains) {
+		return nil
+	}
+	return List{failsWriters.With(problem.AliasDetail{Alias: alias, Detail: errors.What, Since: errors.Since})}
 }
 
 // ServedAliases returns the services that send clients to this host, given the name of the database.
@@ -139,33 +106,43 @@ func (d Summary) LoginProblems(alias string, refused database.Logins) (all List)
 	return all
 }
 
-func (x Examination) refusalProblems(alias string) (all List) {
-	refuses := crowded.With(problem.AliasDetail{Alias: alias, Detail: x.Crowded, Since: x.Refusals.Since})
-	if x.Refusals.Total {
-		refuses.Clients = problem.AllClients
+func refusalProblems(alias string, c database.Congestion) List {
+	if c.Refusal == "" {
+		return nil
 	}
-	all.Add(x.Crowded != "", refuses)
-	return all
+	refusals := c.Refusals()
+	p := Crowded.With(problem.AliasDetail{Alias: alias, Detail: c.Refusal, Since: refusals.Since})
+	if refusals.Total {
+		p.Clients = problem.AllClients
+	}
+	return List{p}
 }
 
-// lockProblems leaves a lock on all tables to the product, which has its own row for it.
-func (x Examination) lockProblems(alias string) (all List) {
-	waits, row := x.LockWaits, lockWaits
+func lockProblems(alias string, c database.Congestion, holder Holder) List {
+	waits := c.LockWaits()
+	if !waits.Lasts() {
+		return nil
+	}
+	if holder.AllTables != nil {
+		p := *holder.AllTables
+		p.Since = waits.Since
+		return List{p}
+	}
+	row := lockWaits
 	if waits.Total {
 		row = locked
 	}
-	detail := problem.AliasDetail{Alias: alias, Detail: waits.describe(), Since: waits.Since}
-	all.Add(waits.Lasts() && x.Locked == nil, row.With(detail).Because(waits.Holder))
-	return all
+	detail := problem.AliasDetail{Alias: alias, Detail: describeWaits(c.Clients, holder), Since: waits.Since}
+	return List{row.With(detail).Because(holder.Faults)}
 }
 
-func (w LockWaits) describe() string {
-	text := fmt.Sprintf("%d of %d connections wait", w.Waiting, w.Connected)
-	if w.Full {
+func describeWaits(clients database.Clients, holder Holder) string {
+	text := fmt.Sprintf("%d of %d connections wait", clients.Waiting, clients.Connected)
+	if clients.Full != "" {
 		text += ", and new ones are refused"
 	}
-	if w.Holder.Any() {
-		text += "; " + w.Holder.String()
+	if holder.Faults.Any() {
+		text += "; " + holder.Faults.String()
 	}
 	return text
 }

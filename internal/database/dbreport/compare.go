@@ -18,13 +18,13 @@ import (
 var (
 	unchosen = Define[choice](problem.Row{
 		Code: "unchosen", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
-		Explains: []problem.Code{notAdopted.Code, empty.Code, problem.CheckFails.Code},
+		Explains: []problem.Code{NotAdopted.Code, Empty.Code, problem.CheckFails.Code},
 		Title:    "nobody has chosen the data of {alias} yet",
 		Remedy:   "Run on {where}: mrkmctl adopt {alias}",
 	})
 	// DataLost applies only to a database whose data were adopted once.
 	DataLost = Define[problem.OfAlias](problem.Row{
-		Code: "data-lost", Severity: problem.Warning, Effect: problem.Blocks, Explains: []problem.Code{empty.Code, copyFails.Code}, Journaled: true,
+		Code: "data-lost", Severity: problem.Warning, Effect: problem.Blocks, Explains: []problem.Code{Empty.Code, CopyFails.Code}, Journaled: true,
 		Title:  "no host that responds has the data of {alias} any more",
 		Remedy: "Start a host that has them. If there is none, restore a backup on one host.",
 	})
@@ -51,15 +51,15 @@ var (
 	})
 	awaitsPromotion = Define[choice](problem.Row{
 		Code: "awaits-promotion", Severity: problem.Warning, Effect: problem.Blocks, Journaled: true,
-		Explains: []problem.Code{empty.Code, problem.Unfollowing.Code, problem.Behind.Code},
+		Explains: []problem.Code{Empty.Code, problem.Unfollowing.Code, problem.Behind.Code},
 		Title:    "only hosts that do not take over by themselves have the data of {alias}",
 		Remedy:   "Unless the data of another host can come back, run on {where}: mrkmctl promote {alias}",
 	})
 	awaitsCopy = Define[problem.OfReplicas](problem.Row{
 		Code: "awaits-copy", Severity: problem.Info, Effect: problem.Blocks, Journaled: true,
-		Explains: []problem.Code{copying.Code, problem.OnlyCopy.Code, problem.CatchingUp.Code},
+		Explains: []problem.Code{Copying.Code, problem.OnlyCopy.Code, problem.CatchingUp.Code},
 		Title:    "no host can take over {alias} before the copy to {peers} is complete",
-		Remedy:   copying.Remedy,
+		Remedy:   Copying.Remedy,
 	})
 )
 
@@ -68,7 +68,7 @@ const writesMayWait = "Otherwise writes may wait after a takeover by {host}."
 // Differences between hosts.
 var (
 	otherData = Define[rivalry](problem.Row{
-		Code: "other-data", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{out.Code},
+		Code: "other-data", Severity: problem.Warning, Effect: problem.Stops, Explains: []problem.Code{Out.Code},
 		Title: "{host} has other data of {alias} than the primary {primary}, which no host follows yet",
 		Remedy: "If the data of {primary} are right, run on {host}: mrkmctl rebuild {alias}. {fate} " +
 			"If the data of {host} are right, run there: mrkmctl adopt {alias} --replace",
@@ -175,12 +175,12 @@ func Compare(alias string, hosts Hosts) []problem.Problem {
 		}
 	case len(copiers) > 0:
 		copiers = copiers.filter(func(h Host) bool { return h.Summary.CopyError == "" })
-		if len(copiers) > 0 && primaries[0].Summary.isAlone() {
+		if len(copiers) > 0 && primaries[0].Summary.IsAlone() {
 			all = append(all, awaitsCopy.With(problem.OfReplicas{Alias: alias, Peers: copiers.addresses()}))
 		}
 	case len(hosts.withRole(RoleReplica, RoleHalted)) == 0: // perhaps somebody has adopted the wrong data
 		for _, h := range hosts {
-			args := rivalry{Alias: alias, Primary: primaries[0].Name, Fate: h.copyConsequence()}
+			args := rivalry{Alias: alias, Primary: primaries[0].Name, Fate: CopyConsequence(h.Overwrites)}
 			all.Add(h.Summary.Foreign, otherData.With(args).At(h.Address))
 		}
 	}
@@ -215,7 +215,7 @@ func (hosts Hosts) waitingTakeover(alias string) (all List) {
 		row = awaitsAllData
 	}
 	for _, h := range hosts.at(awaited) {
-		all.Add(h.Summary.Faults.Withheld.Any(), h.Summary.applyProblem(alias).At(h.Address))
+		all.Add(h.Summary.Faults.Withheld.Any(), h.Summary.ApplyProblem(alias).At(h.Address))
 	}
 	return append(all, row.With(wait{
 		Alias:   alias,

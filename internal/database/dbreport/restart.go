@@ -17,7 +17,7 @@ type Member struct {
 	Run string `json:"run,omitempty"` // see [Status.RunID]
 	// Mistake is why the server would not start again, or "".
 	Mistake string `json:"mistake,omitempty"`
-	// Lowered is [Examination.Lowered] of a primary.
+	// Lowered are the limits that the files of a primary set below their running values.
 	Lowered []string `json:"lowered,omitempty"`
 	// AwaitsReplica reports that a primary expects a further replica to confirm commits.
 	AwaitsReplica bool `json:"awaits_replica,omitempty"`

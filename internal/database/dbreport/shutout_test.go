@@ -10,7 +10,7 @@ import (
 func TestShutOutExplainsClientChecks(t *testing.T) {
 	unreached := problem.Unreached.With(problem.Tests{Alias: "db"})
 	for harm, want := range map[problem.Harm]bool{problem.AllClients: true, problem.SomeClients: false} {
-		p := Summary{ShutsOut: problem.Faults{{Reason: "it has no port", Clients: harm}}}.shutOutProblem("db")
+		p := ShutOutProblems("db", problem.Faults{{Reason: "it has no port", Clients: harm}})[0]
 		if !p.CanExplain(Mistake.With(problem.AliasDetail{Alias: "db"})) {
 			t.Error("it does not explain the mistake")
 		}

@@ -5,8 +5,8 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// oneSite is the problem of a primary that goes on without a replica in another site.
-var oneSite = Define[problem.OfAlias](problem.Row{
+// OneSite is the problem of a primary that goes on without a replica in another site.
+var OneSite = Define[problem.OfAlias](problem.Row{
 	Code: "one-site", Severity: problem.Warning, After: problem.OnlyCopy.After,
 	Title:  "no other site confirms the commits of {alias} on {host}, so the loss of that site can lose rows",
 	Remedy: "Start or repair a replica in another site. Each data host needs the key site. To let commits wait for such a replica, write strict: true.",

@@ -45,7 +45,8 @@ const (
 )
 
 // Summary is what a host reports about its database without asking the server. Hosts send it in
-// response to the request "databases".
+// response to the request "databases", and the API shows it. A problem needs no field here: the
+// rules raise it from their state.
 type Summary struct {
 	Role Role `json:"role"`
 	// Kind is the configuration key of the product.
@@ -114,23 +115,8 @@ type Summary struct {
 	NoSession bool `json:"no_session,omitempty"`
 	// StillCommits reports that clients commit although the test writes fail.
 	StillCommits bool `json:"still_commits,omitempty"`
-	// RepairsAgain reports that a host is out because repairs have failed, and will try another one. It stays on this host.
-	RepairsAgain bool `json:"-"`
-	// KeptPromise has the keys that a primary keeps from its predecessor, and OwnPromise their weaker
-	// values in its file. Both stay on this host.
-	KeptPromise string `json:"-"`
-	OwnPromise  string `json:"-"`
-	// ShutsOut is why clients cannot connect to a primary. It stays on this host.
-	ShutsOut problem.Faults `json:"-"`
 	// CommitsWaitSince is since when no replica has acknowledged the commits that wait on a primary.
 	CommitsWaitSince time.Time `json:"commits_wait_since,omitzero"`
-	// Stall is what these commits wait for, if not for replicas. It stays on this host.
-	Stall problem.Faults `json:"-"`
-	// Unsent is why a primary sends nothing to connected replicas. It stays on this host.
-	Unsent problem.Faults `json:"-"`
-	// Unconfirmed reports that the server accepts no writes, or has confirmed no commit since its
-	// promotion. It stays on this host.
-	Unconfirmed bool `json:"-"`
 	// SilentSince is the last poll that the server of a primary has answered, if a later one has failed.
 	// After a timeout, it outlasts the next answer by up to a second.
 	SilentSince time.Time `json:"silent_since,omitzero"`
@@ -172,10 +158,6 @@ type SummaryFaults struct {
 	CopyError problem.Faults `json:"copy_error,omitempty"`
 	// Withheld is why a server that has to halt does not apply what it has received. It has no text field.
 	Withheld problem.Faults `json:"withheld,omitempty"`
-	// SyncGroup is why a primary could not change its sync group. It has no text field, and stays on its host.
-	SyncGroup problem.Faults `json:"-"`
-	// Silent is why a primary has not answered since SilentSince. It stays on its host, too.
-	Silent problem.Faults `json:"-"`
 }
 
 // Blocked reports whether commits wait now, and with them the clients that write.
@@ -187,30 +169,30 @@ func (d Summary) ReliesOnOutsiders() bool { return len(d.Confirming) < d.Acks &&
 // CommitsWait is like Blocked, and also counts a replica that is connected and acknowledges nothing.
 func (d Summary) CommitsWait() bool { return d.Blocked() || !d.CommitsWaitSince.IsZero() }
 
-// isAlone reports whether the commits of a primary should wait for replicas, and wait for none.
-func (d Summary) isAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Acks == 0 }
+// IsAlone reports whether the commits of a primary should wait for replicas, and wait for none.
+func (d Summary) IsAlone() bool { return d.Role == RolePrimary && d.Synchronous > 0 && d.Acks == 0 }
 
 // IsOnlyCopy reports whether a primary has transactions that no other host has, so that none can take over.
-func (d Summary) IsOnlyCopy() bool { return d.isAlone() || d.Role == RolePrimary && d.Needed }
+func (d Summary) IsOnlyCopy() bool { return d.IsAlone() || d.Role == RolePrimary && d.Needed }
 
 // IsIncomplete reports whether the host has no data that others could use.
 func (d Summary) IsIncomplete() bool {
 	return d.Unread || d.Role.Is(RoleNotAdopted, RoleEmpty, RoleCopying, RoleRepairing, RoleOut, RoleUnusable)
 }
 
-// isLax reports whether strict is not in effect yet, because too few replicas have followed.
-func (d Summary) isLax() bool { return d.Strict && d.Acks > 0 && d.Acks < d.Synchronous }
+// IsLax reports whether strict is not in effect yet, because too few replicas have followed.
+func (d Summary) IsLax() bool { return d.Strict && d.Acks > 0 && d.Acks < d.Synchronous }
 
 // Waits returns what is wrong with the replicas of a primary, or "".
 func (d Summary) Waits() string {
 	switch {
-	case d.isAlone():
+	case d.IsAlone():
 		return "no replica confirms commits, so no other host takes over by itself"
 	case d.Blocked():
 		return fmt.Sprintf("%d of %d necessary replicas confirm commits", len(d.Confirming), d.Acks)
 	case d.ReliesOnOutsiders():
 		return fmt.Sprintf("replicas that no takeover asks confirm commits: %d of %d necessary replicas confirm", len(d.Confirming), d.Acks)
-	case d.isLax():
+	case d.IsLax():
 		return fmt.Sprintf("strict: true does not count before %d replicas follow", d.Synchronous)
 	}
 	return ""

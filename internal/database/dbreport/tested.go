@@ -64,11 +64,11 @@ func seriesOf(version string, length int) (s series) {
 }
 
 // untestedVersion returns the problem of a server whose series is newer than the tested ones.
-func (x Examination) untestedVersion(alias string) List {
+func (x Examination) untestedVersion() List {
 	tested := newestTested[x.Server]
 	running := seriesOf(x.Version, len(tested))
 	if slices.Compare(running, tested) <= 0 {
 		return nil
 	}
-	return List{untested.With(newerServer{Alias: alias, Server: x.Server, Series: running.String(), Tested: tested.String()})}
+	return List{untested.With(newerServer{Alias: x.Alias, Server: x.Server, Series: running.String(), Tested: tested.String()})}
 }

@@ -14,7 +14,7 @@ import (
 // untestedSeries returns the series that a host reports as untested, or "".
 func untestedSeries(t *testing.T, server, version string) string {
 	t.Helper()
-	found := Problems("db", Host{Examined: Examination{Server: server, Version: version}})
+	found := Examination{Alias: "db", Server: server, Version: version}.ProblemsBeside(Summary{})
 	if len(found) == 0 {
 		return ""
 	}

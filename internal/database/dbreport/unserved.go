@@ -26,7 +26,7 @@ var (
 		Title: "{alias} on the primary {host} does not admit the same clients as on {replica}", Reason: "ssl is off on {host}, and {replica} admits {rule}",
 		Remedy: "On {host}, set ssl = on and reload PostgreSQL.",
 	})
-	failsClients = Define[problem.AliasDetail](problem.Row{
+	FailsClients = Define[problem.AliasDetail](problem.Row{
 		Code: "fails-clients", Severity: problem.Warning, Clients: problem.SomeClients,
 		Explains: []problem.Code{PrimaryLacksRule.Code, hostLacks.Code},
 		Title:    "{host} has taken over {alias}, and fails clients that the last primary served when it was last examined", Reason: "{detail}",

@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/rules"
+	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -58,7 +59,7 @@ func TestAuditOfTables(t *testing.T) {
 	var found problem.Faults
 	if err := needs.Poll(func() error {
 		x, err := s.Examine(t.Context())
-		if found = x.Audit; len(found) != 1 {
+		if found = servertest.Find(x.Problems, "rows-at-risk").Faults; len(found) != 1 {
 			return fmt.Errorf("the audit has %v: %v", found, err)
 		}
 		return nil

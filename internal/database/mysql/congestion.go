@@ -212,7 +212,7 @@ func (cl *clients) findHolder(ctx context.Context) (dbreport.Holder, error) {
 		return dbreport.Holder{}, err
 	}
 	defer c.close()
-	lock, failures := globalLockHolder(ctx, c)
+	lock, failures := globalLockHolder(ctx, c, cl.opts.Alias)
 	if lock != nil {
 		return dbreport.Holder{AllTables: lock}, nil
 	}
@@ -267,8 +267,9 @@ func mainHolder(ctx context.Context, c *session, holders template) (dbreport.Hol
 	})}, nil
 }
 
-// globalLockHolder returns the client that has locked all tables, if writes of other clients wait.
-func globalLockHolder(ctx context.Context, c *session) (*dbreport.Lock, error) {
+// globalLockHolder returns a problem that names the client that has locked all tables, if writes of
+// other clients wait.
+func globalLockHolder(ctx context.Context, c *session, alias string) (*problem.Problem, error) {
 	locks := c.either(`SELECT thread_id AS id FROM information_schema.metadata_lock_info WHERE lock_mode IN ('MDL_BACKUP_FTWRL1', 'MDL_BACKUP_FTWRL2', 'MDL_BACKUP_WAIT_COMMIT')`,
 		`SELECT t.processlist_id AS id FROM performance_schema.metadata_locks l JOIN performance_schema.threads t ON t.thread_id = l.owner_thread_id
  WHERE l.object_type IN ('GLOBAL', 'COMMIT') AND l.lock_type = 'SHARED' AND l.lock_status = 'GRANTED'`)
@@ -278,12 +279,13 @@ func globalLockHolder(ctx context.Context, c *session) (*dbreport.Lock, error) {
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	return &dbreport.Lock{
+	return new(tablesLocked.With(lockHolder{
+		Alias:      alias,
 		Connection: rows[0][0],
 		User:       rows[0][1],
 		Client:     withoutPort(rows[0][2]),
 		Seconds:    int(number(rows[0][3])),
-	}, nil
+	})), nil
 }
 
 func withoutPort(client string) string {

@@ -3,6 +3,7 @@ package mysql
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -112,8 +113,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return x, err
 	}
 	defer c.close()
-	row, err := c.row(ctx,
-		"SELECT version(), @@global.max_allowed_packet, @@global.log_bin_basename, @@global.event_scheduler")
+	row, err := c.row(ctx, "SELECT version(), @@global.log_bin_basename, @@global.event_scheduler")
 	if err != nil {
 		return x, err
 	}
@@ -122,14 +122,15 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return x, err
 	}
 	version, _, _ := strings.Cut(row[0], "-")
+	logBase := row[1]
+	runsEvents := row[2] == "ON"
 	x = dbreport.Examination{
-		Server:       choose(c.maria, dbreport.MariaDB, dbreport.MySQL),
-		Version:      version,
-		Primary:      writable,
-		Repairable:   true,
-		Durable:      true,
-		CutCostsCopy: true,
-		Limits:       map[string]int{"max_allowed_packet": int(number(row[1]))},
+		Alias:      ex.opts.Alias,
+		Server:     choose(c.maria, dbreport.MariaDB, dbreport.MySQL),
+		Version:    version,
+		Primary:    writable,
+		Repairable: true,
+		Durable:    true,
 	}
 	skipped, err := ex.readiness.checkSkipOptions(ctx, c)
 	if err != nil {
@@ -152,7 +153,9 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		ex.optionFile.sharedServerID(vars),
 		ex.errantTransactions(ctx, c),
 	)
-	x.Overridden = ex.optionFile.overridden(!writable || row[3] == "ON")
+	for _, setting := range ex.optionFile.overridden(!writable || runsEvents) {
+		x.Problems = append(x.Problems, overridden.With(wrongValue{Alias: x.Alias, Setting: setting}))
+	}
 	tmpdir := c.checkTmpdir(ctx)
 	x.Mistake = slices.Concat(x.Mistake, tmpdir)
 	if settings, err := ex.comparableSettings(ctx, c); err == nil {
@@ -160,19 +163,20 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	} else if !tmpdir.Any() { // MariaDB needs its tmpdir to list them
 		return x, err
 	}
-	x.Free, x.Size = datadir.Space(ex.opts.DataDir, filepath.Dir(row[2]))
+	x.Free, x.Size = datadir.Space(ex.opts.DataDir, filepath.Dir(logBase))
 	x.Earlier = ex.dir.AsideDirs()
 	_ = ex.install.owner.Do(func() error { // the server has named this path
-		x.Earlier = append(x.Earlier, (&datadir.Dir{Path: row[2]}).AsideDirs()...)
+		x.Earlier = append(x.Earlier, (&datadir.Dir{Path: logBase}).AsideDirs()...)
 		return nil
 	})
-	x.SetNoRoom(ex.dir.ForecastSpace(ex.binlog.externalFiles()...))
-	x.Audit = ex.audits.Latest(ctx, ex.connector.audited(), writable, ex.opts.AliasLog())
+	const cutCostsCopy = true
+	x.RaiseNoRoom(ex.dir.ForecastSpace(ex.binlog.externalFiles()...), cutCostsCopy)
+	x.RaiseAudit(ex.audits.Latest(ctx, ex.connector.audited(), writable, ex.opts.AliasLog()))
 	// MariaDB does not answer while commits wait, which is reported anyway.
 	short, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	unsafe, err := ex.unsafeSettings(short, c, vars, writable)
-	x.AddUnsafe(unsafe...)
+	x.Problems = append(x.Problems, unsafe...)
 	if err == nil {
 		var foreign problem.Faults
 		foreign, err = foreignSources(short, c, writable && ex.connector.identity.isAdopted())
@@ -245,22 +249,29 @@ func foreignSources(ctx context.Context, c *session, isPrimary bool) (all proble
 // its filters in its status instead.
 func (ex *examiner) unsafeSettings(
 	ctx context.Context, c *session, vars variables, writable bool,
-) (all []dbreport.Setting, err error) {
+) (all dbreport.List, err error) {
+	alias := ex.opts.Alias
 	for _, r := range vars.violated(byOperator) {
-		all = append(all, ex.install.setting(string(r.name), vars.values[r.name]))
+		setting := ex.install.setting(string(r.name), vars.values[r.name])
+		wrong := wrongValue{Alias: alias, Setting: setting.String(), Reason: r.reason, Value: string(r.value)}
+		all = append(all, unsafeSetting.With(wrong))
 	}
 	foreign, err := ex.foreignReplicas(ctx, c)
+	all = append(all, foreign...)
 	if err != nil || !writable {
-		return slices.Concat(all, foreign), err
+		return all, err
 	}
-	filters, err := ex.filters.all(ctx, c)
-	return slices.Concat(all, foreign, filters), err
+	onReplica, err := ex.filters.replicaFilters(ctx, c)
+	onLog, err2 := ex.filters.logFilters(ctx, c)
+	all = append(all, filterProblems(alias, replicaFilter, onReplica)...)
+	all = append(all, filterProblems(alias, logFilter, onLog)...)
+	return all, errors.Join(err, err2)
 }
 
-// foreignReplicas returns a setting for each replica that acknowledges commits and is no data host.
+// foreignReplicas returns a problem for each replica that acknowledges commits and is no data host.
 // The server waits for any replica, so a foreign replica can be the only one that has a
 // transaction.
-func (ex *examiner) foreignReplicas(ctx context.Context, c *session) (all []dbreport.Setting, err error) {
+func (ex *examiner) foreignReplicas(ctx context.Context, c *session) (all dbreport.List, err error) {
 	ours, err := ex.accounts.connectedReplicas(ctx, c)
 	if err != nil {
 		return nil, err
@@ -273,7 +284,8 @@ func (ex *examiner) foreignReplicas(ctx context.Context, c *session) (all []dbre
 	for _, t := range others {
 		host, _, _ := strings.Cut(t.host, ":")
 		name := "rpl_semi_sync_" + choose(c.maria, "slave", "replica") + "_enabled"
-		all = append(all, dbreport.Setting{Name: name, Value: "1", File: "on " + host})
+		setting := dbreport.Setting{Name: name, Value: "1", File: "on " + host}
+		all = append(all, foreignReplica.With(wrongValue{Alias: ex.opts.Alias, Setting: setting.String()}))
 	}
 	return all, err
 }

@@ -11,8 +11,15 @@ import (
 	"testing"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/fault"
+	"murakumo/internal/database/servertest"
 )
+
+// unsafeTexts returns what an examination says about settings that can lose confirmed rows.
+func unsafeTexts(x dbreport.Examination) string {
+	return servertest.Texts(x.Problems, unsafeSetting.Code, logFilter.Code, replicaFilter.Code, foreignReplica.Code)
+}
 
 // TestFilters: a server that keeps rows from its replicas is not adopted, and --doctor names the setting if it runs already. One that the
 // daemon cannot use is not adopted either.
@@ -21,7 +28,7 @@ func TestFilters(t *testing.T) {
 	if err := s.Ready(t.Context()); err != nil {
 		t.Error(err)
 	}
-	if x, err := s.Examine(t.Context()); err != nil || len(x.Unsafe) > 0 {
+	if x, err := s.Examine(t.Context()); err != nil || unsafeTexts(x) != "" {
 		t.Errorf("nothing is wrong, and got %+v, %v", x, err)
 	}
 	file := filepath.Join(filepath.Dir(options), "conf.d", "old.cnf")
@@ -36,17 +43,19 @@ func TestFilters(t *testing.T) {
 	if err := errors.Join(err, err3); err != nil || err2 == nil {
 		t.Fatalf("replicas would lack rows, and Ready returns %v: %v", err2, err)
 	}
-	found := ""
-	for _, u := range x.Unsafe {
-		found += u.String() + "\n"
-	}
+	found := unsafeTexts(x)
 	skip := choose(s.install.maria, "slave", "replica") + "_skip_errors = 1062 (" + file + ")"
-	for _, want := range []string{"binlog_ignore_db = logs (" + file + ")", "replicate_wild_ignore_table = test.tmp% (" + file + ")", skip} {
-		if !strings.Contains(found, want) || !strings.Contains(err2.Error(), want) {
-			t.Errorf("%s is missing in %s or %v", want, found, err2)
+	for want, code := range map[string]problem.Code{
+		"binlog_ignore_db = logs (" + file + ")":                 logFilter.Code,
+		"replicate_wild_ignore_table = test.tmp% (" + file + ")": replicaFilter.Code,
+		skip: replicaFilter.Code,
+	} {
+		if !strings.Contains(servertest.Texts(x.Problems, code), want) || !strings.Contains(err2.Error(), want) {
+			t.Errorf("%s is missing as %s in %s, or in %v", want, code, found, err2)
 		}
 	}
-	if !strings.Contains(found, "binlog_format = STATEMENT\n") {
+	format := servertest.Find(x.Problems, unsafeSetting.Code).Words("", "")
+	if !strings.HasSuffix(format.Text(), "binlog_format = STATEMENT: some statements have another result on a replica") || !strings.Contains(format.Remedy, "to ROW") {
 		t.Errorf("a setting that has no file is missing in %s", found)
 	}
 	t.Log("nobody lets the daemon log in, and --adopt says what to do")

@@ -13,7 +13,6 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
-	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
@@ -67,8 +66,7 @@ func TestDiskWasFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, "the host reports the outage", func() bool {
-		summary := primary.Runner.State().Summary(primary.Runner.Config)
-		return slices.ContainsFunc(dbreport.Problems("db", dbreport.Host{Summary: summary}), func(p problem.Problem) bool {
+		return slices.ContainsFunc(primary.Problems(), func(p problem.Problem) bool {
 			return p.Harm() == problem.AllClients && sleepsAfterFullDisk.In(p.Faults)
 		})
 	})

@@ -62,7 +62,7 @@ func TestLocked(t *testing.T) {
 			}
 			time.Sleep(150 * time.Millisecond) // InnoDB refreshes its list of transactions only if nobody has read it for 100 ms
 			found, err := s.FindHolder(t.Context())
-			if l := found.AllTables; l != nil && l.Connection == id && test.wantsLockOn == "all tables" || want.MatchString(found.Faults.String()) {
+			if l := found.AllTables; l != nil && l.Arguments["connection"] == id && test.wantsLockOn == "all tables" || want.MatchString(found.Faults.String()) {
 				return nil
 			}
 			return fmt.Errorf("got %+v, %v; want connection %s", found, err, id)

@@ -6,9 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"murakumo/internal/database"
+	"murakumo/internal/database/servertest"
 )
 
 // TestOverridden: only settings count that the server would use without our file, and that would have another effect.
@@ -77,7 +79,7 @@ func TestSchedulerAfterUpgrade(t *testing.T) {
 		}
 	}
 	takeOver("ON", "OFF")
-	if x, err := s.Examine(t.Context()); err != nil || !slices.Contains(x.Overridden, "event_scheduler = ON ("+own+")") {
-		t.Errorf("the option file has no effect, and nobody hears of it: %q, %v", x.Overridden, err)
+	if x, err := s.Examine(t.Context()); err != nil || !strings.Contains(servertest.Texts(x.Problems, overridden.Code), "event_scheduler = ON ("+own+")") {
+		t.Errorf("the option file has no effect, and nobody hears of it: %v, %v", x.Problems, err)
 	}
 }

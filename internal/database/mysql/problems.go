@@ -1,8 +1,6 @@
 package mysql
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -54,43 +52,13 @@ type (
 	lockHolder struct {
 		Alias, Connection, User, Client string
 		Seconds                         int
-		Since                           time.Time
 	}
 )
 
-// Review returns the problems of MariaDB and MySQL in the examination of one host.
-func Review(alias string, h dbreport.Host) []problem.Problem {
-	var all dbreport.List
-	if l := h.Examined.Locked; l != nil {
-		all.Add(true, tablesLocked.With(lockHolder{
-			Alias:      alias,
-			Connection: l.Connection,
-			User:       l.User,
-			Client:     l.Client,
-			Seconds:    l.Seconds,
-			Since:      h.Examined.LockWaits.Since,
-		}))
-	}
-	for _, u := range h.Examined.Unsafe {
-		wrong := wrongValue{Alias: alias, Setting: u.Text}
-		i := slices.IndexFunc(requirements, func(r requirement) bool {
-			return r.enforced == byOperator && string(r.mySQL) == u.Name
-		})
-		switch {
-		case i >= 0:
-			wrong.Reason = requirements[i].reason
-			wrong.Value = string(requirements[i].value)
-			all.Add(true, unsafeSetting.With(wrong))
-		case strings.HasPrefix(u.Name, "rpl_semi_sync_"):
-			all.Add(true, foreignReplica.With(wrong))
-		case strings.HasPrefix(u.Name, "binlog_"):
-			all.Add(true, logFilter.With(wrong))
-		default:
-			all.Add(true, replicaFilter.With(wrong))
-		}
-	}
-	for _, setting := range h.Examined.Overridden {
-		all.Add(true, overridden.With(wrongValue{Alias: alias, Setting: setting}))
+// filterProblems returns a problem of one row for each setting that keeps rows from replicas.
+func filterProblems(alias string, row problem.Typed[wrongValue], filters []dbreport.Setting) (all dbreport.List) {
+	for _, filter := range filters {
+		all = append(all, row.With(wrongValue{Alias: alias, Setting: filter.String()}))
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/fault"
 	"murakumo/internal/database/service"
 )
@@ -93,7 +94,7 @@ func (rd *readiness) checkSkipOptions(ctx context.Context, c *session) (problem.
 }
 
 // checkPrimaryPort returns why no client reaches a primary that reports this port, or nil.
-func (rd *readiness) checkPrimaryPort(ctx context.Context, c *session, port string) (problem.Faults, error) {
+func (rd *readiness) checkPrimaryPort(ctx context.Context, c *session, port string) (dbreport.List, error) {
 	if port != "0" {
 		return nil, nil
 	}
@@ -102,7 +103,7 @@ func (rd *readiness) checkPrimaryPort(ctx context.Context, c *session, port stri
 		return nil, err
 	}
 	skipped[0].Clients = problem.AllClients
-	return skipped, nil
+	return dbreport.ShutOutProblems(rd.opts.Alias, skipped), nil
 }
 
 // checkLogins returns a fault if the server accepts neither clients nor replicas.

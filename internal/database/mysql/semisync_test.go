@@ -166,9 +166,9 @@ func TestForeignReplica(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return fmt.Sprint(x.Unsafe)
+		return unsafeTexts(x)
 	}
-	if got := examine(); got != "[]" {
+	if got := examine(); got != "" {
 		t.Errorf("nothing is wrong, and got %s", got)
 	}
 	two.Stop()
@@ -176,7 +176,7 @@ func TestForeignReplica(t *testing.T) {
 	one.Must("CREATE USER report IDENTIFIED BY 'Secret-1'", "GRANT REPLICATION SLAVE ON *.* TO report")
 	two.Must("STOP REPLICA", "CHANGE REPLICATION SOURCE TO SOURCE_USER = 'report', SOURCE_PASSWORD = 'Secret-1', GET_SOURCE_PUBLIC_KEY = 1", "START REPLICA")
 	if err := needs.Poll(func() error {
-		if got, want := examine(), "rpl_semi_sync_"+choose(s.install.maria, "slave", "replica")+"_enabled = 1 (on 127.0.0.1)"; !strings.Contains(got, want) {
+		if got, want := examine(), "no data host has rpl_semi_sync_"+choose(s.install.maria, "slave", "replica")+"_enabled = 1 (on 127.0.0.1)"; !strings.Contains(got, want) {
 			return fmt.Errorf("got %s, want %s", got, want)
 		}
 		return nil

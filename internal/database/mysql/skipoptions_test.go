@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -76,7 +77,7 @@ func TestSkipOptions(t *testing.T) {
 		if st.Unready.Any() {
 			t.Errorf("the primary is unready: %q", st.Unready.String())
 		}
-		return st.ShutsOut
+		return servertest.Find(st.Problems, problem.ShutOut.Code).Faults
 	}
 	if got := promote(2); !skipsNetworking.In(got) || got[0].Clients != problem.AllClients {
 		t.Errorf("the primary reports %+v", got)

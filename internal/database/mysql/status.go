@@ -60,7 +60,7 @@ func (sr *statusReader) read(ctx context.Context, c *session, st *database.Statu
 	}
 	if st.Writable {
 		st.NoWrites = sr.optionFile.violations(vars, forWrites)
-		st.ShutsOut, err = sr.readiness.checkPrimaryPort(ctx, c, port[0])
+		st.Problems, err = sr.readiness.checkPrimaryPort(ctx, c, port[0])
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -37,7 +38,7 @@ func TestAudit(t *testing.T) {
 	var found problem.Faults
 	if err := needs.Poll(func() error {
 		x, err := s.Examine(t.Context())
-		if found = x.Audit; !found.Any() {
+		if found = servertest.Find(x.Problems, "rows-at-risk").Faults; !found.Any() {
 			return fmt.Errorf("the audit has no finding: %v", err)
 		}
 		return nil

@@ -51,51 +51,34 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		return x, err
 	}
 	x = dbreport.Examination{
+		Alias:      ex.opts.Alias,
 		Server:     dbreport.PostgreSQL,
 		Version:    row[0],
 		Primary:    row[1] != "true",
 		Repairable: row[2] == "true",
-		Durable:    true,
-		Archive:    row[4],
 	}
 	x.Free, x.Size = datadir.Space(append(ex.disks.current().paths(), ex.data.Path, ex.data.walDir())...) // WAL and tablespaces can be on other disks
 	x.Earlier = append(ex.data.AsideDirs(), ex.data.Rewound()...)
-	x.SetNoRoom(ex.data.ForecastSpace(ex.disks.current().paths()...))
-	x.CutCostsCopy = !x.Repairable
-	x.Delay, err = time.ParseDuration(row[3] + "ms")
+	x.RaiseNoRoom(ex.data.ForecastSpace(ex.disks.current().paths()...), !x.Repairable)
+	x.Problems.Add(!x.Repairable, noRewind.With(problem.OfAlias{Alias: x.Alias}))
+	raiseUnarchived(&x, row[4])
+	delay, err := time.ParseDuration(row[3] + "ms")
 	if err != nil {
 		return x, err
 	}
-	x.Limits, err = c.limits(ctx)
-	if err != nil {
+	raiseDelay(&x, delay)
+	if err := ex.examineSettings(ctx, c, &x); err != nil {
 		return x, err
-	}
-	_, unsafe, err := c.wrongSettings(ctx, byOperator)
-	if err != nil {
-		return x, err
-	}
-	for _, u := range unsafe {
-		if u.Name == "fsync" { // it has a field of its own
-			x.Durable = false
-		} else {
-			x.AddUnsafe(u)
-		}
-	}
-	if files, err := ex.settings.readFiles(ctx, c); err == nil { // otherwise x.Mistake has the reason
-		x.Settings = files.compared(ex.opts.Keys()[0])
-		x.Overrides = files.overrides()
-		if x.Primary {
-			x.Lowered = files.lowered(x.Limits)
-		}
 	}
 	if err := ex.survey.addTo(ctx, c, &x); err != nil {
 		return x, err
 	}
-	x.Audit = ex.audits.Latest(ctx, ex.local.audited(), x.Primary, ex.opts.AliasLog())
+	x.RaiseAudit(ex.audits.Latest(ctx, ex.local.audited(), x.Primary, ex.opts.AliasLog()))
 	x.Slots, err = ex.slots(ctx, c)
 	if err != nil {
 		return x, err
 	}
+	raiseIdleSlots(&x)
 	mistake, err := ex.validator.startObstacle(ctx, c)
 	if err != nil {
 		return x, err
@@ -112,6 +95,38 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 		err = c.lost(err)
 	}
 	return x, err
+}
+
+// examineSettings adds the settings that hosts compare, and raises the unsafe and the hidden ones.
+func (ex *examiner) examineSettings(ctx context.Context, c *session, x *dbreport.Examination) error {
+	running, err := c.limits(ctx)
+	if err != nil {
+		return err
+	}
+	wrong, found, err := c.wrongSettings(ctx, byOperator)
+	if err != nil {
+		return err
+	}
+	x.Durable = true
+	for i, r := range wrong {
+		setting := found[i]
+		if r.name == "fsync" {
+			x.Durable = false
+			setting.File = "" // so hosts with different files have one problem in common
+		}
+		x.Problems = append(x.Problems, r.unmetBy(x.Alias, setting))
+	}
+	files, err := ex.settings.readFiles(ctx, c)
+	if err != nil {
+		return nil // x.Mistake gets the reason
+	}
+	x.Settings = files.compared(ex.opts.Keys()[0])
+	if x.Primary {
+		lowered := files.lowered(running)
+		x.Problems.Add(lowered != nil, lowering.With(x.Detail(strings.Join(lowered, ", "))))
+	}
+	x.Problems = append(x.Problems, files.overrideProblems(x.Alias, x.Primary)...)
+	return nil
 }
 
 // slots returns the replication slots of a server. Copies are not idle, although nobody reads them.

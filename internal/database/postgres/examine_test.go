@@ -8,7 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/servertest"
 )
 
 // mountDisk mounts an empty disk of a size, such as "1m", for the user of the server.
@@ -34,13 +36,13 @@ func (s testServer) mountDisk(t *testing.T, dir, size string) {
 func TestRoomForNextCopy(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
-	examine := func() dbreport.Examination {
+	noRoom := func() problem.Problem {
 		t.Helper()
 		x, err := s.Examine(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		return x
+		return servertest.Find(x.Problems, dbreport.NoRoom.Code)
 	}
 	control := func(args ...string) {
 		t.Helper()
@@ -54,14 +56,14 @@ func TestRoomForNextCopy(t *testing.T) {
 	if _, err := s.SQL(t.Context(), "CREATE TABLESPACE small LOCATION '"+space+"'"); err != nil {
 		t.Fatal(err)
 	}
-	if x := examine(); strings.Contains(x.NoRoom, space) || x.CutCostsCopy {
-		t.Errorf("no room: %q, a cut costs a copy: %t", x.NoRoom, x.CutCostsCopy)
+	if p := noRoom(); strings.Contains(p.Arguments["detail"], space) {
+		t.Errorf("no room: %q", p.Arguments["detail"])
 	}
 
 	t.Log("a tablespace takes over half of its disk")
 	s.shell(t, "head -c 600k /dev/zero >../space/rows")
-	if x := examine(); !strings.Contains(x.NoRoom, space) || x.NoRoomFaults.Any() {
-		t.Errorf("no room: %q, because of %v", x.NoRoom, x.NoRoomFaults.Codes())
+	if p := noRoom(); !strings.Contains(p.Arguments["detail"], space) || p.Faults.Any() || p.Severity != problem.Info {
+		t.Errorf("%v: no room: %q, because of %v", p.Severity, p.Arguments["detail"], p.Faults.Codes())
 	}
 
 	t.Log("the data directory is a mount point, and pg_rewind cannot work")
@@ -70,10 +72,11 @@ func TestRoomForNextCopy(t *testing.T) {
 	s.mountDisk(t, s.DataDir, "1g")
 	s.shell(t, "cp -a ../moved/. ../data")
 	control("start")
-	x := examine()
-	expectCodes(t, x.NoRoomFaults, "data-at-mount-point")
+	p := noRoom()
+	expectCodes(t, p.Faults, "data-at-mount-point")
 	checksums, err := s.SQL(t.Context(), "SHOW data_checksums") // they are on by default since version 18
-	if err != nil || x.CutCostsCopy != (checksums[0] == "off") {
-		t.Errorf("with checksums %v, a cut costs a copy: %t, %v", checksums, x.CutCostsCopy, err)
+	cutCostsCopy := p.Severity == problem.Warning
+	if err != nil || cutCostsCopy != (checksums[0] == "off") {
+		t.Errorf("with checksums %v, a cut costs a copy: %t, %v", checksums, cutCostsCopy, err)
 	}
 }

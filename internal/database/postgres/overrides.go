@@ -67,9 +67,9 @@ func (a autoSettings) takeBack(name string) (changes []string) {
 	return changes
 }
 
-// overrides returns the operator's values that are hidden by an override, or by a line that may be
-// an override in stored data of 0.9.
-func (f configFiles) overrides() (all []dbreport.Override) {
+// overrideProblems returns the operator's values that are hidden by an override, or by a line that
+// may be an override in stored data of 0.9.
+func (f configFiles) overrideProblems(alias string, isPrimary bool) (all dbreport.List) {
 	for _, name := range overridable {
 		_, isOwn := f.auto.own(name)
 		hidden, isSet := f.below[name]
@@ -82,8 +82,16 @@ func (f configFiles) overrides() (all []dbreport.Override) {
 		}
 		used := dbreport.Choice{Setting: dbreport.Setting{Value: f.auto[name]}, Typed: true}
 		mayShow := isSet && hidden.IsHarmless() && used.IsHarmless()
-		if mayShow && hidden.Value != used.Value && name != retryDelay {
-			all = append(all, dbreport.Override{Name: name, Value: used.Value, Hides: hidden.String(), Own: isOwn})
+		isReported := mayShow && hidden.Value != used.Value && name != retryDelay
+		switch {
+		case !isReported:
+		case !isOwn:
+			args := hiddenValue{Alias: alias, Setting: hidden.String(), Name: name, Value: used.Value}
+			all = append(all, hiddenSetting.With(args))
+		case isPrimary && slices.Contains(limits, name): // the row lowering has the remedy
+		default:
+			args := wrongValue{Alias: alias, Setting: hidden.String(), Value: used.Value, Reason: reasonOf(name)}
+			all = append(all, overridden.With(args))
 		}
 	}
 	return all

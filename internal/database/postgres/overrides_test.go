@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/dbreport"
+	"murakumo/internal/database/servertest"
 )
 
 // must runs statements that have to succeed, and returns the first row of the last one.
@@ -73,29 +73,40 @@ func TestLimits(t *testing.T) {
 	expect := func(value, found string) {
 		t.Helper()
 		has := s.reviewed(t, "max_connections")
-		x := s.examined(t)
-		if got := strings.ReplaceAll(fmt.Sprint(x.Lowered, x.Overrides), s.install.config, ""); has != value || got != found {
+		var said []string
+		for _, p := range s.examined(t).Problems {
+			switch p.Code {
+			case lowering.Code:
+				said = append(said, "lowered: "+p.Arguments["detail"])
+			case overridden.Code, hiddenSetting.Code:
+				said = append(said, fmt.Sprintf("%s: %s hides %s", p.Code, p.Arguments["value"], p.Arguments["setting"]))
+			}
+		}
+		if got := strings.ReplaceAll(strings.Join(said, "; "), s.install.config, ""); has != value || got != found {
 			t.Fatalf("max_connections is %s with %s, want %s with %s", has, got, value, found)
 		}
 	}
 	s.shell(t, "echo 'max_connections = 60' >>postgresql.conf")
-	expect("100", "[max_connections = 60] []")
+	expect("100", "lowered: max_connections = 60")
 
 	t.Log("another host could take over, so the server adds nothing to its WAL")
 	s.restart(t, 2)
-	expect("100", "[max_connections = 60] [{max_connections 100 max_connections = 60 (/postgresql.conf) true}]")
+	expect("100", "lowered: max_connections = 60")
+	if _, isOwn := s.examiner.settings.readAutoConf().own("max_connections"); !isOwn {
+		t.Error("the daemon has not marked its override")
+	}
 	if compared := s.examined(t).Settings.Values["max_connections"]; compared != "60" {
 		t.Errorf("other hosts compare their files with %s", compared)
 	}
 
 	t.Log("the files get a higher value while the override lasts")
 	s.shell(t, "echo 'max_connections = 120' >>postgresql.conf")
-	expect("100", "[] []")
+	expect("100", "")
 	if auto := s.shell(t, "cat "+s.data.autoConf()); strings.Contains(auto, "max_connections") {
 		t.Errorf("the next start would ignore the files:\n%s", auto)
 	}
 	s.restart(t, 3)
-	expect("120", "[] []")
+	expect("120", "")
 
 	t.Log("a lower value of ALTER SYSTEM outlasts the override, and counts when the primary stays")
 	s.must(t, "ALTER SYSTEM SET max_connections = 50")
@@ -114,7 +125,7 @@ func TestLimits(t *testing.T) {
 		t.Fatal("a cancelled start has succeeded")
 	}
 	s.restart(t, 5)
-	expect("50", "[] [{max_connections 50 max_connections = 120 (/postgresql.conf) false}]")
+	expect("50", "postgres-hidden: 50 hides max_connections = 120 (/postgresql.conf)")
 
 	t.Log("a replica never adds to its WAL")
 	s.must(t, "ALTER SYSTEM SET max_connections = 40")
@@ -163,8 +174,9 @@ func TestOverrides(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if has := s.reviewed(t, standbyDelay); has != "0" || !slices.ContainsFunc(s.examined(t).Overrides, func(o dbreport.Override) bool { return o.Own && o.Name == standbyDelay }) {
-		t.Errorf("a halted server has the delay %s, and names %v", has, s.examined(t).Overrides)
+	has := s.reviewed(t, standbyDelay)
+	if said := servertest.Texts(s.examined(t).Problems, overridden.Code); has != "0" || !strings.Contains(said, "ignores "+standbyDelay) {
+		t.Errorf("a halted server has the delay %s, and says: %s", has, said)
 	}
 	if err := s.Follow(t.Context(), own, database.Source{Host: s.Self, PositionReport: database.PositionReport{History: own.History, ConnInfo: "port=1"}}); err != nil {
 		t.Fatal(err)

@@ -271,6 +271,7 @@ func newUpkeepLayer(host hostLayer, config configLayer, start startLayer, change
 		limits:    start.limits,
 	}
 	upkeep.observer = &runningObserver{
+		opts:       host.opts,
 		background: host.background,
 		poll:       host.poll,
 		access:     config.access,

@@ -11,6 +11,7 @@ import (
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 )
 
 // poller reads the state of the data directory and the server, and changes neither.
@@ -176,6 +177,7 @@ func (po *poller) runsWithoutPIDFile(ctx context.Context) bool {
 // runningObserver asks a running server for its status during a poll, and passes what it learns on
 // to the parts that need it.
 type runningObserver struct {
+	opts       *Options
 	background *sync.WaitGroup
 	poll       *pollState
 	access     *accessRules
@@ -208,7 +210,7 @@ func (ob *runningObserver) observe(ctx context.Context, c *session, seen *pollRe
 	seen.StoppedAtTarget = ob.backup.stoppedAtTarget(seen.Status)
 	if seen.Writable {
 		seen.NoWrites = problem.FirstOf(seen.NoWrites, seen.settings.mistakes(forWrites))
-		seen.ShutsOut = seen.settings.closedPort()
+		seen.Problems = dbreport.ShutOutProblems(ob.opts.Alias, seen.settings.closedPort())
 		ob.copies.forget()
 		ob.readiness.proof.Reset()
 		return nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"murakumo/internal/core/problem"
@@ -31,7 +30,7 @@ var (
 		Title: "the database of {alias} on {host} ignores {setting}", Reason: "the daemon has set {value}, because {reason}",
 		Remedy: "The daemon takes that back when the reason has gone.",
 	})
-	hidden = dbreport.Define[hiddenValue](problem.Row{
+	hiddenSetting = dbreport.Define[hiddenValue](problem.Row{
 		Code: "postgres-hidden", Severity: problem.Info, Spread: problem.Shared,
 		Title: "the database of {alias} on {host} ignores {setting}", Reason: "postgresql.auto.conf has {value}, from ALTER SYSTEM or from an earlier release of murakumo",
 		Remedy: "Remove {name} from postgresql.auto.conf there, with ALTER SYSTEM, and reload PostgreSQL. If {value} is right, remove the ignored line instead.",
@@ -129,50 +128,49 @@ func slotOf(alias string, s dbreport.Slot) ofSlot {
 // idleWAL is how many bytes a slot of the primary may keep while its reader is away.
 const idleWAL = 1 << 30
 
-// Review returns the problems of PostgreSQL in the examination of one host.
-func Review(alias string, h dbreport.Host) []problem.Problem {
-	x := h.Examined
-	if x.Version == "" {
-		return nil
+// unmetBy returns the problem of a setting that does not meet the requirement.
+func (r requirement) unmetBy(alias string, s dbreport.Setting) problem.Problem {
+	return unsafeSetting.With(wrongValue{
+		Alias:   alias,
+		Setting: s.String(),
+		Reason:  r.reason,
+		Value:   r.value,
+		Action:  r.action(),
+	})
+}
+
+// raiseDelay raises an apply delay. The poll of a replica reports it, too.
+func raiseDelay(x *dbreport.Examination, delay time.Duration) {
+	if delay <= 0 {
+		return
 	}
-	var all dbreport.List
-	wrong := slices.Clone(x.Unsafe)
-	if !x.Durable {
-		wrong = append(wrong, dbreport.Unsafe{Name: "fsync", Text: "fsync = off"})
+	setting := dbreport.Setting{Name: "recovery_min_apply_delay", Value: delay.String()}
+	i := slices.IndexFunc(requirements, func(r requirement) bool { return r.name == setting.Name })
+	x.UnlessUnready = append(x.UnlessUnready, requirements[i].unmetBy(x.Alias, setting))
+}
+
+// raiseUnarchived raises the WAL file that the server could not archive, unless that is "".
+func raiseUnarchived(x *dbreport.Examination, file string) {
+	row := archiveGap
+	if x.Primary {
+		row = archiveFails
 	}
-	if x.Delay > 0 && !h.Summary.IsUnready() {
-		wrong = append(wrong,
-			dbreport.Unsafe{Name: "recovery_min_apply_delay", Text: fmt.Sprint("recovery_min_apply_delay = ", x.Delay)})
-	}
-	for _, u := range wrong {
-		for _, r := range requirements {
-			args := wrongValue{Alias: alias, Setting: u.Text, Reason: r.reason, Value: r.value, Action: r.action()}
-			all.Add(r.name == u.Name, unsafeSetting.With(args))
-		}
-	}
-	all.Add(x.Lowered != nil, lowering.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(x.Lowered, ", ")}))
-	for _, o := range x.Overrides {
-		isLowered := x.Primary && slices.Contains(limits, o.Name)
-		all.Add(o.Own && !isLowered,
-			overridden.With(wrongValue{Alias: alias, Setting: o.Hides, Value: o.Value, Reason: reasonOf(o.Name)}))
-		all.Add(!o.Own, hidden.With(hiddenValue{Alias: alias, Setting: o.Hides, Name: o.Name, Value: o.Value}))
-	}
-	all.Add(!x.Repairable, noRewind.With(problem.OfAlias{Alias: alias}))
-	unarchived := problem.AliasDetail{Alias: alias, Detail: x.Archive}
-	all.Add(x.Archive != "" && x.Primary, archiveFails.With(unarchived))
-	all.Add(x.Archive != "" && !x.Primary, archiveGap.With(unarchived))
+	x.Problems.Add(file != "", row.With(x.Detail(file)))
+}
+
+// raiseIdleSlots raises the slots that nobody reads.
+func raiseIdleSlots(x *dbreport.Examination) {
 	for _, s := range x.Slots {
 		switch {
 		case !s.Idle:
 		case s.Synced:
-			all.Add(true, slotSynced.With(slotOf(alias, s)))
+			x.Problems = append(x.Problems, slotSynced.With(slotOf(x.Alias, s)))
 		case x.Primary:
-			all.Add(s.Kept > idleWAL, slotIdle.With(slotOf(alias, s)))
+			x.Problems.Add(s.Kept > idleWAL, slotIdle.With(slotOf(x.Alias, s)))
 		default: // Compare knows more about a logical slot
-			all.Add(!s.Logical, slotIdle.With(slotOf(alias, s)))
+			x.Problems.Add(!s.Logical, slotIdle.With(slotOf(x.Alias, s)))
 		}
 	}
-	return all
 }
 
 // reasonOf returns why the daemon overrides a setting.

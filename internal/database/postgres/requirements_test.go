@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"murakumo/internal/core/problem"
+	"murakumo/internal/database/servertest"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -80,8 +82,14 @@ func TestReady(t *testing.T) {
 	if st, err := s.Poll(t.Context()); err != nil || !strings.HasPrefix(st.Unready.String(), "recovery_min_apply_delay = 1h, so ") || !strings.Contains(st.Unready.String(), readOnly) {
 		t.Errorf("it is ready: %+v, %v", st, err)
 	}
-	want := fmt.Sprintf("[full_page_writes = off (%s) synchronous_commit = remote_write (%[1]s)]", s.data.autoConf())
-	if x, err := s.Examine(t.Context()); err != nil || x.Durable || fmt.Sprint(x.Unsafe) != want {
+	want := []string{
+		"fsync = off",
+		"full_page_writes = off (" + s.data.autoConf() + ")",
+		"synchronous_commit = remote_write (" + s.data.autoConf() + ")",
+	}
+	x, err := s.Examine(t.Context())
+	delays := unsafeSettings(x.UnlessUnready)
+	if err != nil || x.Durable || !slices.Equal(unsafeSettings(x.Problems), want) || !slices.Equal(delays, []string{"recovery_min_apply_delay = 1h0m0s"}) {
 		t.Errorf("--doctor says %+v, %v", x, err)
 	}
 }
@@ -99,8 +107,8 @@ func TestClosedPort(t *testing.T) {
 		if err := errors.Join(altered, restarted, err); err != nil || !st.Writable {
 			t.Fatalf("it is no primary: %v", err)
 		}
-		if shutsOut := st.ShutsOut.Any() && st.ShutsOut[0].Clients == problem.AllClients; shutsOut != (addresses == "") || st.Unready.Any() {
-			t.Errorf("with %q, it reports %+v, and is unready: %+v", addresses, st.ShutsOut, st.Unready)
+		if shutsOut := servertest.Find(st.Problems, problem.ShutOut.Code).Clients == problem.AllClients; shutsOut != (addresses == "") || st.Unready.Any() {
+			t.Errorf("with %q, it reports %+v, and is unready: %+v", addresses, st.Problems, st.Unready)
 		}
 		x, err := s.Examine(t.Context())
 		if isNamed := strings.HasPrefix(x.Mistake.String(), "listen_addresses = "); err != nil || isNamed != (addresses == "localhost") {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/dbreport"
 	"murakumo/internal/testkit/needs"
 )
 
@@ -97,7 +96,7 @@ func TestSendersStandStill(t *testing.T) {
 			await := func(code problem.Code) {
 				t.Helper()
 				if err := needs.Poll(func() error {
-					all := dbreport.Problems("db", dbreport.Host{Summary: first.Runner.State().Summary(first.Runner.Config)})
+					all := first.Problems()
 					for _, p := range all {
 						if p.Code == code && strings.HasSuffix(p.Words("", "").Remedy, "kill -CONT "+sender) {
 							return nil

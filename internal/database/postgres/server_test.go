@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -182,7 +183,12 @@ func examine(t *testing.T, c *servertest.Cluster) {
 	for i, h := range c.Hosts[:2] {
 		h.Must("SELECT pg_create_physical_replication_slot('left', true)")
 		x, err := h.Server.(testServer).Examine(t.Context())
-		if err != nil || x.Primary != (i == 0) || x.Durable || !x.Repairable || x.Limits["max_connections"] != 100 || x.Delay != 0 || x.Archive != "" || len(x.Unsafe) > 0 || x.Free == 0 || x.Version == "" || x.Server != "PostgreSQL" {
+		unarchived := servertest.Texts(x.Problems, archiveFails.Code, archiveGap.Code)
+		unsafe := unsafeSettings(slices.Concat(x.Problems, x.UnlessUnready))
+		if unarchived != "" || !slices.Equal(unsafe, []string{"fsync = off"}) {
+			t.Errorf("host %d has the unsafe settings %q, and says of its archive: %s", i, unsafe, unarchived)
+		}
+		if err != nil || x.Primary != (i == 0) || x.Durable || !x.Repairable || x.Free == 0 || x.Version == "" || x.Server != "PostgreSQL" {
 			t.Errorf("host %d: %+v, %v", i, x, err)
 		}
 		if i == 0 {

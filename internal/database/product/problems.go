@@ -7,18 +7,6 @@ import (
 	"murakumo/internal/database/dbreport"
 )
 
-// Problems returns the problems that one host can detect alone: the general ones, and the ones of
-// its product.
-func Problems(alias string, h dbreport.Host) []problem.Problem {
-	p := Of(h.Summary.Kind)
-	h.Overwrites = p.Overwrites
-	all := dbreport.Problems(alias, h)
-	if p.Review != nil {
-		all = append(all, p.Review(alias, h)...)
-	}
-	return all
-}
-
 // Compare returns the problems that only a comparison of the hosts of a database shows.
 func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
 	hosts = slices.Clone(hosts)

@@ -54,9 +54,7 @@ type Product struct {
 	Overwrites bool
 	// OffsetUnit is the unit of the offsets in its log; "": none that people know.
 	OffsetUnit dbreport.Unit
-	// Review returns the product's own problems on one host, and Compare those between hosts. Both
-	// may be nil.
-	Review  func(alias string, h dbreport.Host) []problem.Problem
+	// Compare returns the product's own problems between hosts. It may be nil.
 	Compare func(alias string, hosts dbreport.Hosts) []problem.Problem
 }
 
@@ -67,16 +65,15 @@ var All = []Product{
 		Create:   "create them with initdb",
 		Discover: postgres.DataDirs, Path: "data folder", OffsetUnit: dbreport.Bytes,
 		Running: postgres.Running, User: "postgres", PlanUnit: postgres.PlanUnit,
-		New:    func(o database.ServerOptions) Server { return postgres.New(o) },
-		Review: postgres.Review, Compare: postgres.Compare,
+		New:     func(o database.ServerOptions) Server { return postgres.New(o) },
+		Compare: postgres.Compare,
 	},
 	{
 		Key: "mysql", Name: "MariaDB or MySQL",
 		Create:   "create them as for a new server",
 		Discover: mysql.DataDirs, Path: "data folder", OffsetUnit: dbreport.Transactions,
 		Running: mysql.Running, User: "mysql", PlanUnit: mysql.PlanUnit,
-		New:    func(o database.ServerOptions) Server { return mysql.New(o) },
-		Review: mysql.Review,
+		New: func(o database.ServerOptions) Server { return mysql.New(o) },
 	},
 	{
 		Key: "redis", Name: "Redis or Valkey",

@@ -59,7 +59,14 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 // Examine reports the version and the mistakes of a running server, which nothing else shows.
 func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	a, err := s.statusWithGrace(ctx)
-	x := dbreport.Examination{Server: a.Server, Version: a.Version, Primary: a.Primary, Repairable: true, Durable: true}
+	x := dbreport.Examination{
+		Alias:      s.Alias,
+		Server:     a.Server,
+		Version:    a.Version,
+		Primary:    a.Primary,
+		Repairable: true,
+		Durable:    true,
+	}
 	if a.Primary && !slices.Equal(a.Unready.Codes(), a.NoWrites.Codes()) { // each poll already reports NoWrites
 		x.Mistake = a.Unready
 	}
@@ -202,7 +209,7 @@ func (s *Server) toStatus(a Answer) database.Status {
 		status.NoWrites = problem.FirstOf(a.NoWrites, a.Fault, s.overruled.faults())
 		status.WriteStamp, status.Clients.Errors = a.WriteStamp, a.Errors
 		if a.Unready.Any() && a.Unready[0].Clients != problem.Harmless {
-			status.ShutsOut = a.Unready
+			status.Problems = dbreport.ShutOutProblems(s.Alias, a.Unready)
 		}
 	}
 	if a.Missing == NoTimeline {

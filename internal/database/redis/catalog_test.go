@@ -197,7 +197,7 @@ func (r *redis) expectTestedVersion() {
 	if !strings.HasPrefix(string(printed), x.Server+" server v="+x.Version+" ") {
 		r.t.Errorf("the driver finds %s %s, and the server prints %s", x.Server, x.Version, printed)
 	}
-	if found := dbreport.Problems("cache", dbreport.Host{Examined: x}); len(found) > 0 {
+	if found := x.ProblemsBeside(dbreport.Summary{}); len(found) > 0 {
 		r.t.Errorf("%s %s: %v", x.Server, x.Version, found)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/servertest"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/needs"
@@ -34,14 +33,14 @@ func TestFaultsOfUnreadyReplica(t *testing.T) {
 		replica.want("OK", "CONFIG", "SET", x.setting, x.wrong)
 		var found doctor.Finding
 		ok(t, needs.Poll(func() error {
-			summary := runner.State().Summary(runner.Config)
-			for _, p := range dbreport.Problems("cache", dbreport.Host{Summary: summary}) {
+			o := runner.State().Observe("cache", runner.Config)
+			for _, p := range o.Problems() {
 				found = doctor.NewFinding(p, "db-2")
 				if found.Code == "database-unready" && slices.Equal(found.Faults.Codes(), []problem.Code{x.fault}) {
 					return nil
 				}
 			}
-			return fmt.Errorf("no fault %s: %+v", x.fault, summary)
+			return fmt.Errorf("no fault %s: %+v", x.fault, o.Summary)
 		}))
 		t.Logf("%s, %s: %s. %s", found.Code, x.fault, found.Text, found.Remedy)
 		if !strings.Contains(found.Remedy, x.remedy) || strings.Contains(found.Text, x.remedy) {

@@ -10,7 +10,6 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
-	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/fault"
 )
 
@@ -136,7 +135,7 @@ func TestFullDiskHasFault(t *testing.T) {
 		n.step(DiskProbed{Err: errors.New("write /srv/touch: no space left on device")})
 	}
 	n.step(nil)
-	all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})})
+	all := n.Observe("db", Config{}).Problems()
 	tellsAll := func(p problem.Problem) bool {
 		const want = "the primary cannot write, and goes on because no other host could take over: " +
 			"write /srv/touch: no space left on device"
@@ -152,7 +151,7 @@ func TestNoInodes(t *testing.T) {
 	n := primaryOf(t)
 	for probes := 1; probes <= maxFailureScore/errorScore; probes++ {
 		n.step(DiskProbed{Err: fault.NoInodes.With(fault.Directory{Path: "/srv"}).Err()})
-		all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})})
+		all := n.Observe("db", Config{}).Problems()
 		i := slices.IndexFunc(all, func(p problem.Problem) bool { return p.Code == "unwritable" })
 		if probes > 1 && (i < 0 || all[i].Harm() != problem.SomeClients) {
 			t.Fatalf("after %d probes: %+v", probes, all)
@@ -172,7 +171,7 @@ func TestProbeWithoutSession(t *testing.T) {
 		n := primaryOf(t)
 		n.step(DiskProbed{Err: err})
 		n.step(DiskProbed{Err: err})
-		all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})})
+		all := n.Observe("db", Config{}).Problems()
 		if i := slices.IndexFunc(all, func(p problem.Problem) bool { return p.Code == "unwritable" }); i < 0 || all[i].Clients != want {
 			t.Errorf("%v: got %+v", err, all)
 		}
@@ -214,7 +213,7 @@ func TestCommitsOnFullDisk(t *testing.T) {
 			}
 			n.step(Polled{status})
 			n.step(full)
-			for _, p := range dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{})}) {
+			for _, p := range n.Observe("db", Config{}).Problems() {
 				if p.Code == "unwritable" {
 					got += map[problem.Harm]string{problem.SomeClients: "d", problem.AllClients: "D"}[p.Harm()]
 				}

@@ -160,7 +160,7 @@ func TestSilentPrimaryHasItsFault(t *testing.T) {
 	n.Server.Writable = true
 	working, paused := n.Server, unforeseen("writes are paused")
 	n.step(PollFailed{Status: database.Status{SystemID: "s", Volatile: true, Unready: paused}, Err: database.ErrHung})
-	if got := n.Summary(Config{}).Faults.Silent; got.String() != paused.String() {
+	if got := n.Observe("db", Config{}).silentProblem().Faults; got.String() != paused.String() {
 		t.Errorf("the primary is silent because of %q", got)
 	}
 	n.step(Polled{working})

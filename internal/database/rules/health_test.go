@@ -3,10 +3,13 @@ package rules
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/fault"
 )
 
@@ -79,7 +82,7 @@ func TestHealthAfterFailedPolls(t *testing.T) {
 func TestShutOutIsOnlyReported(t *testing.T) {
 	plain, closed := primaryOf(t), primaryOf(t)
 	status := closed.Server
-	status.ShutsOut = fault.Of(errors.New("it has no port"))
+	status.Problems = dbreport.ShutOutProblems("db", fault.Of(errors.New("it has no port")))
 	both := func(ofPlain, ofClosed Event) {
 		t.Helper()
 		want, got := fmt.Sprint(plain.step(ofPlain), plain.Health()), fmt.Sprint(closed.step(ofClosed), closed.Health())
@@ -88,13 +91,14 @@ func TestShutOutIsOnlyReported(t *testing.T) {
 		}
 	}
 	both(Polled{plain.Server}, Polled{status})
-	if !closed.Summary(Config{}).ShutsOut.Any() {
+	isShutOut := func(p problem.Problem) bool { return p.Code == problem.ShutOut.Code }
+	if !slices.ContainsFunc(closed.Observe("db", Config{}).Problems(), isShutOut) {
 		t.Error("it is not reported")
 	}
 	for range maxFailedPolls {
 		both(PollFailed{Err: errors.New("i/o timeout")}, PollFailed{Err: errors.New("i/o timeout")})
 	}
-	if closed.Server.ShutsOut.Any() {
+	if len(closed.Server.Problems) > 0 {
 		t.Error("it is still asserted of a server that does not answer")
 	}
 }

@@ -63,7 +63,7 @@ func (s *step) pollFailed(ev PollFailed) {
 		dead.Streaming = false
 		dead.Loading = false
 		dead.Replicas = nil
-		dead.ShutsOut = nil
+		dead.Problems = nil
 		dead.PendingAcks = ""
 		s.applyStatus(dead)
 	}

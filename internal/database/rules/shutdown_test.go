@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"murakumo/internal/core/problem"
-	"murakumo/internal/database/dbreport"
 )
 
 const refusal = "FATAL: the database system is shutting down"
@@ -29,7 +28,7 @@ func shuttingDown(t *testing.T) (*node, Polled) {
 // wantDown fails unless the host reports, in the words of the server, that no client has been served since a time.
 func (n *node) wantDown(since time.Time) {
 	n.Helper()
-	all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{Self: addrOf(0)})})
+	all := n.Observe("db", Config{Self: addrOf(0)}).Problems()
 	if !slices.ContainsFunc(all, func(p problem.Problem) bool {
 		return p.Harm() == problem.AllClients && p.Words("", "").Reason == refusal && p.Since.Equal(since)
 	}) {

@@ -62,13 +62,10 @@ func (s State) Summary(file Config) dbreport.Summary {
 		LateBy:      s.LateBy().Round(time.Second).Seconds(),
 		Timeline:    s.Data.History.Timeline,
 		Unread:      s.Polls.HasStatus && !adopted && !s.Data.NotAdopted,
-		Unconfirmed: s.isUnconfirmed(),
 		Unproven:    s.Data.Assessment.Grade == Unproven || s.Data.Assessment.Grade == Foreign,
 		Faults:      dbreport.SummaryFaults{Why: s.Wait.Faults(), CopyError: s.Recovery.CopyFaults},
 	}
-	d.KeptPromise, d.OwnPromise = s.KeptPromise(file)
 	d.ShutsDown, d.ShutsDownSince = oneLine(s.AsPrimary.Shutdown.Refusal), s.AsPrimary.Shutdown.Since
-	d.RepairsAgain = s.Phase == NeedsOperator && s.Recovery.FailedRepairs > 0 && !s.Data.HasOrphanedCommits
 	if !s.Server.Up { // it waits for its own server first
 		d.Missing = nil
 	}
@@ -119,7 +116,6 @@ func (s *step) trackKnownSyncGroup() {
 func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	group := s.reportedSyncGroup()
 	d.Acks = group.Acks
-	d.Faults.SyncGroup = s.AsPrimary.SyncFault
 	d.Strict = cfg.Strict
 	s.summarizeSites(cfg, d)
 	d.Needed = d.Acks > 0 && s.Lease.Topology.hasGroupWithoutAcks()
@@ -127,13 +123,9 @@ func (s State) summarizePrimary(cfg Config, d *dbreport.Summary) {
 	d.NoWrites = s.Server.NoWrites.String()
 	d.Faults.NoWrites = s.Server.NoWrites
 	d.CommitsWaitSince = s.Polls.Congestion.CommitsWaitSince()
-	d.Stall = s.Server.Stall
-	d.Unsent = s.Server.Unsent
-	d.ShutsOut = s.Server.ShutsOut
 	d.SilentSince = s.Polls.Silence.Since
 	if s.Polls.Failures > 0 {
 		d.SilentSince = s.Polls.PolledAt
-		d.Faults.Silent = s.Polls.HangsBecause
 	}
 	if d.Unseen = s.isUnseen() && !s.hangs(); d.Unseen {
 		d.Why, d.TimesOut = s.pollError().Error(), s.Polls.Error == ""

@@ -23,6 +23,7 @@ func TestSummaryAndProblems(t *testing.T) {
 		}
 		return state
 	}
+	polled := []problem.Problem{{Row: problem.Row{Code: "polled"}}}
 	leads := func(s *State) { s.Phase = Primary }
 	for _, c := range []struct {
 		name     string
@@ -54,6 +55,8 @@ func TestSummaryAndProblems(t *testing.T) {
 		{"a replica", with(database.Status{Streaming: true}, func(s *State) { s.Wait.Why = "it followed a moment ago" }), dbreport.RoleReplica, nil},
 		{"a replica that no group has", with(database.Status{Streaming: true}, func(s *State) { s.AsReplica.Topology.SyncGroups = []database.SyncGroup{{Hosts: one}} }), dbreport.RoleReplica, []problem.Code{problem.Behind.Code}},
 		{"a replica with a mistake", with(database.Status{Streaming: true, Unready: unforeseen("line 2 is wrong")}, nil), dbreport.RoleReplica, []problem.Code{problem.Unready.Code}},
+		{"the poll of a replica raises a problem", with(database.Status{Streaming: true, Problems: polled}, nil), dbreport.RoleReplica, []problem.Code{"polled"}},
+		{"a replica accepts writes, so its poll has judged a primary", with(database.Status{Writable: true, Problems: polled}, nil), dbreport.RoleHalted, []problem.Code{problem.Unfollowing.Code}},
 		{"a replica that follows nobody", with(database.Status{}, nil), dbreport.RoleHalted, []problem.Code{problem.Unfollowing.Code}},
 		{"a replica that does not run has a failing check", with(database.Status{}, func(s *State) { s.Server.Up = false }), dbreport.RoleHalted, nil},
 		{"a replica that starts", with(database.Status{}, func(s *State) { s.Server.Up, s.Task.Kind = false, HaltingReplication }), dbreport.RoleHalted, []problem.Code{"replica-starts"}},
@@ -64,9 +67,10 @@ func TestSummaryAndProblems(t *testing.T) {
 		}), dbreport.RoleUnusable, []problem.Code{"database-unusable"}},
 		{"a takeover", with(database.Status{}, func(s *State) { s.Phase, s.Wait.Missing = TakingOver, one }), dbreport.RoleTakingOver, nil},
 	} {
-		d := c.state.Summary(Config{Self: self, Synchronous: 1})
+		o := c.state.Observe("db", Config{Self: self, Synchronous: 1})
+		d := o.Summary
 		var got []problem.Code
-		for _, p := range dbreport.Problems("db", dbreport.Host{Summary: d}) {
+		for _, p := range o.Problems() {
 			got = append(got, p.Code)
 		}
 		if d.Role != c.role || !slices.Equal(got, c.problems) {

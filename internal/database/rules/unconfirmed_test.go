@@ -16,7 +16,9 @@ import (
 // wantOutage fails unless a host that has kept the duty reports at once that no client is served, or does not.
 func (n *node) wantOutage(want bool, when string) {
 	n.Helper()
-	all := dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{Self: addrOf(0), Synchronous: 1}), Serves: true})
+	o := n.Observe("db", Config{Self: addrOf(0), Synchronous: 1})
+	o.Serves = true
+	all := o.Problems()
 	isOutage := func(p problem.Problem) bool { return p.Harm() == problem.AllClients && p.After == 0 }
 	if slices.ContainsFunc(all, isOutage) != want {
 		n.Errorf("%s, the problems are %v", when, all)
@@ -84,7 +86,8 @@ func TestNewDaemonIsNoOutage(t *testing.T) {
 // A later beginning would hide the problem for its delay.
 func TestFirstClientDoesNotRestartTheOutage(t *testing.T) {
 	d := dbreport.Summary{Role: dbreport.RolePrimary, Acks: 1, CommitsWaitSince: time.Unix(1e9, 0)}
-	if all := dbreport.Problems("db", dbreport.Host{Summary: d}); len(all) != 1 || !all[0].Since.IsZero() {
+	o := Observation{Alias: "db", Summary: d}
+	if all := o.Problems(); len(all) != 1 || !all[0].Since.IsZero() {
 		t.Errorf("the problems are %v", all)
 	}
 }
@@ -93,7 +96,7 @@ func TestFirstClientDoesNotRestartTheOutage(t *testing.T) {
 func TestFailingGroupChangeIsOneOutage(t *testing.T) {
 	n, _ := shuttingDown(t)
 	blocked := func() (reason string) {
-		for _, p := range dbreport.Problems("db", dbreport.Host{Summary: n.Summary(Config{Self: addrOf(0), Synchronous: 1})}) {
+		for _, p := range n.Observe("db", Config{Self: addrOf(0), Synchronous: 1}).Problems() {
 			if p.Harm() == problem.AllClients {
 				reason = p.Words("", "").Reason
 			}

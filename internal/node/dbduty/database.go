@@ -55,12 +55,11 @@ type dbBase struct {
 
 // assembleDatabase returns a database with all its parts.
 func assembleDatabase(base *dbBase) *Database {
-	locks := &lockWatcher{dbBase: base}
 	return &Database{
 		dbBase:      base,
 		transitions: &transitions{dbBase: base},
-		examiner:    &examiner{dbBase: base, locks: locks, comparer: &comparer{dbBase: base}},
-		locks:       locks,
+		examiner:    &examiner{dbBase: base, comparer: &comparer{dbBase: base}},
+		locks:       &lockWatcher{dbBase: base},
 		logins:      &loginWatcher{dbBase: base},
 		restarts:    &restartWatcher{dbBase: base},
 		progress:    &progressMeter{dbBase: base},
@@ -126,9 +125,9 @@ func (db *Database) afterStep(cfg rules.Config) func(rules.State) {
 
 // harms returns the codes of the problems that can harm clients. Unlike problems, it never waits for the arbiter.
 func (db *Database) harms() (codes []problem.Code) {
-	d := db.summary()
-	examined := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known()})
-	for _, p := range slices.Concat(examined, db.server.Problems(d.Role == dbreport.RolePrimary), db.sideCheck.problems(), db.logins.problems(d)) {
+	o := db.observe()
+	d := o.Summary
+	for _, p := range slices.Concat(o.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary), db.sideCheck.problems(), db.logins.problems(d)) {
 		if p.Clients != problem.Harmless {
 			codes = append(codes, p.Code)
 		}

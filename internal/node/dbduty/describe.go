@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/report/why"
 )
@@ -32,8 +33,10 @@ func (d *Databases) handleDatabases(context.Context, netip.Addr, call.Nothing) m
 }
 
 // summary returns what this host has of the database.
-func (db *Database) summary() dbreport.Summary {
-	s := db.runner.State()
+func (db *Database) summary() dbreport.Summary { return db.summaryOf(db.runner.State()) }
+
+// summaryOf adds to the summary of a state what the rules do not know.
+func (db *Database) summaryOf(s rules.State) dbreport.Summary {
 	d := s.Summary(db.runner.Config)
 	d.Progress, d.Check = db.progress.of(s), db.SideCheck().Result()
 	d.Kind, d.Others = product.KeyOf(db.cfg.Kind, db.cfg.Program), exclusive.Others(db.Catalog.View(), db.name)
@@ -46,18 +49,35 @@ func (db *Database) summary() dbreport.Summary {
 	return d
 }
 
+// observe returns what this host knows of the database, without what it has published.
+func (db *Database) observe() *rules.Observation {
+	s := db.runner.State()
+	d := db.summaryOf(s)
+	return &rules.Observation{
+		Alias:      db.name,
+		State:      s,
+		File:       db.runner.Config,
+		Summary:    d,
+		Examined:   db.examiner.known(),
+		Holder:     db.locks.holder(),
+		Overwrites: product.Of(d.Kind).Overwrites,
+	}
+}
+
 // Problems returns what this host sees itself.
 func (db *Database) Problems() []problem.Problem {
 	own, _ := roster.ServiceOf(db.Catalog.View(), db.name, nil).Candidate(db.Self)
 	run := db.serverRun()
-	d := db.summary() // second, so it is never from before the takeover that own shows
-	all := product.Problems(db.name, dbreport.Host{Summary: d, Examined: db.examiner.known(), Serves: own.Serves(), Paused: own.Paused})
-	all = slices.Concat(all, db.server.Problems(d.Role == dbreport.RolePrimary), db.logins.problems(d))
+	o := db.observe() // second, so it is never from before the takeover that own shows
+	o.Serves = own.Serves()
+	o.Paused = own.Paused
+	d := o.Summary
+	all := slices.Concat(o.Problems(), db.server.Problems(d.Role == dbreport.RolePrimary), db.logins.problems(d))
 	for i := range all {
 		all[i].Run = run
 	}
 	return slices.Concat(all, db.runner.Problems(), db.sideCheck.problems(), db.stopOrder.failure.Problems(), db.endings.problems(),
-		dbAlerts{db.dbBase}.problems(db.examiner.known().Earlier), db.keyProblems(), db.sharingProblems())
+		dbAlerts{db.dbBase}.problems(o.Examined.Earlier), db.keyProblems(), db.sharingProblems())
 }
 
 // serverRun returns the [problem.Problem.Run] of the server, "" while it is down.

@@ -31,7 +31,6 @@ const (
 // examiner examines the local server, and keeps what it has found.
 type examiner struct {
 	*dbBase
-	locks    *lockWatcher
 	comparer *comparer
 	examined atomic.Pointer[examination]     // the last one that worked
 	failed   atomic.Pointer[examination]     // the last one if it has failed, otherwise nil
@@ -283,21 +282,12 @@ func (e *examiner) known() dbreport.Examination {
 	if x := e.failure(s); counts(x) {
 		found.Error, found.ErrorFaults = x.Error, x.ErrorFaults
 	}
-	switch d := s.Summary(e.runner.Config); {
-	case !s.Polls.HasStatus:
+	if !s.Polls.HasStatus {
 		found.Error = s.Wait.Why
-	case s.Data.HasOrphanedCommits:
-		found.OrphanedCommits = s.Wait.Why
-	case s.Server.Up && !s.Server.Empty: // otherwise, the check of the alias has the reason
-		found.Unready = d.Unready
-		found.Waits = d.Waits()
-		found.Blocked = d.Blocked()
-		if !d.CommitsWait() { // otherwise waiting commits are why clients pile up
-			found.AddCongestion(s.Polls.Congestion, e.locks.holder())
-		}
 	}
-	if s.Phase == rules.Primary { // it is known from before the takeover, without a new examination
-		found.FailsClients = e.comparer.objections().fails
+	fails := e.comparer.objections().fails // it is known from before the takeover, without a new examination
+	if s.Phase == rules.Primary && fails != "" {
+		found.Problems = append(slices.Clip(found.Problems), dbreport.FailsClients.With(found.Detail(fails)))
 	}
 	if severed := e.severed.Load(); severed != nil && s.Phase == rules.Replica && !s.Server.Streaming {
 		found.Closed = []dbreport.Closed{*severed}

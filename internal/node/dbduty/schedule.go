@@ -6,7 +6,6 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/dbreport"
-	"murakumo/internal/database/product"
 )
 
 // This file decides when a database is examined. Somebody may be repairing what was found lately, and wants to see that it has worked.
@@ -62,9 +61,7 @@ func (e *examiner) warnings() (codes []problem.Code) {
 	if found == nil {
 		return nil
 	}
-	host := dbreport.Host{Summary: dbreport.Summary{Kind: product.KeyOf(e.cfg.Kind, e.cfg.Program)}, Examined: found.Examination}
-	host.Examined.MistakeText = found.Mistake.String()
-	for _, p := range product.Problems(e.name, host) {
+	for _, p := range found.ProblemsBeside(dbreport.Summary{}) {
 		if p.Severity >= problem.Warning {
 			codes = append(codes, p.Code)
 		}

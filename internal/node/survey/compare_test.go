@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/product"
+	"murakumo/internal/database/rules"
 	"murakumo/internal/report/doctor"
 	"murakumo/internal/testkit/golden"
 )
@@ -24,6 +26,8 @@ import (
 //
 //	db-N STATE JSON    a data host with its standing; STATE is active, standby, inactive, reserved, failing or dead
 //	examined db-N JSON what differs from a good examination
+//	raises db-N CODE JSON  that examination has raised a problem with these arguments; so has raises-unless-unready
+//	state db-N JSON    the state of its rules, as far as the standing lacks it
 //	full|paused db-N   a disk is full; an operator has paused the alias
 //	young              all has just begun
 func TestDatabaseStories(t *testing.T) {
@@ -39,6 +43,14 @@ func TestDatabaseStories(t *testing.T) {
 
 var storyTime = time.Date(2026, 3, 1, 3, 12, 5, 0, time.Local)
 
+// storyExamination is an examination with the arguments of RaiseNoRoom.
+type storyExamination struct {
+	dbreport.Examination
+	NoRoom       string         `json:"no_room"`
+	NoRoomFaults problem.Faults `json:"no_room_faults"`
+	CutCostsCopy bool           `json:"cut_costs_copy"`
+}
+
 func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 	address := func(n byte) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, n}) }
 	c := doctor.Cluster{
@@ -46,10 +58,13 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 		Services: []roster.Service{{Name: "db"}}, Port: 10870,
 	}
 	standings := map[string]dbreport.Summary{}
+	states := map[string]rules.State{}
 	for _, line := range lines {
 		words := append(strings.SplitN(line, " ", 3), "", "")
 		decode := func(to any) {
-			if err := json.Unmarshal([]byte(cmp.Or(words[2], "{}")), to); err != nil {
+			decoder := json.NewDecoder(strings.NewReader(cmp.Or(words[2], "{}")))
+			decoder.DisallowUnknownFields()
+			if err := decoder.Decode(to); err != nil {
 				t.Fatalf("%s: %v", line, err)
 			}
 		}
@@ -57,9 +72,29 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 		switch words[0] {
 		case "#", "young":
 		case "examined":
-			x := dbreport.Examination{Alias: "db", Version: "17.2", Primary: standings[words[1]].Role == dbreport.RolePrimary, Repairable: true, Durable: true, Free: 90 << 30, Size: 100 << 30}
+			var x storyExamination
+			x.Examination = dbreport.Examination{Alias: "db", Version: "17.2", Primary: standings[words[1]].Role == dbreport.RolePrimary, Free: 90 << 30, Size: 100 << 30}
 			decode(&x)
-			f.Databases = dbreport.Examinations{x}
+			if x.NoRoom != "" {
+				x.RaiseNoRoom(x.NoRoomFaults.AttachTo(errors.New(x.NoRoom)), x.CutCostsCopy)
+			}
+			f.Databases = dbreport.Examinations{x.Examination}
+		case "raises", "raises-unless-unready":
+			var code string
+			code, words[2], _ = strings.Cut(words[2], " ")
+			row, isKnown := problem.Lookup(problem.Code(code))
+			if !isKnown {
+				t.Fatalf("%s: no row has this code", line)
+			}
+			p := problem.Problem{Row: row, Alias: "db"}
+			decode(&p.Arguments)
+			x := &f.Databases[0]
+			x.Problems.Add(words[0] == "raises", p)
+			x.UnlessUnready.Add(words[0] != "raises", p)
+		case "state":
+			var s rules.State
+			decode(&s)
+			states[words[1]] = s
 		case "full":
 			f.Problems = append(f.Problems, problem.DiskFull.With(problem.Space{Directory: "/srv/db", Left: "0 MB"}))
 		case "paused":
@@ -91,7 +126,9 @@ func storyCluster(t *testing.T, lines []string) doctor.Cluster {
 	for i := range c.Hosts[1:] {
 		h := &c.Hosts[i+1]
 		h.Facts.Standings = map[string]dbreport.Summary{"db": standings[h.Name]}
-		h.Facts.Problems = append(h.Facts.Problems, product.Problems("db", dbreport.Host{Summary: standings[h.Name], Examined: h.Facts.Databases.Of("db")})...)
+		own := rules.Observation{Alias: "db", State: states[h.Name], Summary: standings[h.Name], Examined: h.Facts.Databases.Of("db")}
+		own.Overwrites = product.Of(own.Summary.Kind).Overwrites
+		h.Facts.Problems = append(h.Facts.Problems, own.Problems()...)
 		h.Facts.Problems = slices.DeleteFunc(h.Facts.Problems, func(p problem.Problem) bool { return p.After > 0 && slices.Contains(lines, "young") })
 	}
 	compareDatabases(&c)
