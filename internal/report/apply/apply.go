@@ -138,7 +138,7 @@ func (s *Session) isSettled(ctx context.Context, c plan.Change) bool {
 	})
 }
 
-// maxRounds bounds the survey. It takes two rounds, and one more for each host that leads to further ones.
+// maxRounds bounds the survey. It takes one or two rounds, and one more for each host that leads to further ones.
 const maxRounds = 20
 
 // Plan lets all hosts of the files test them, and changes nothing.

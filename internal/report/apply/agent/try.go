@@ -34,6 +34,8 @@ type work struct {
 	touched  []string
 	restarts bool
 	lacks    []control.Step // of the host before the change
+	// isLacksUnknown reports that the trial has not asked for lacks, so the lock has to.
+	isLacksUnknown bool
 }
 
 // try tests files, and changes nothing.
@@ -53,10 +55,15 @@ func (a *Agent) try(ctx context.Context, q plan.Question) (*plan.Trial, error) {
 		t.Mistakes = strings.Split(err.Error(), "\n")
 		return t, nil
 	}
-	if s.Record != nil {
+	switch {
+	case s.Record != nil:
 		w.lacks = s.Record.Lacks
-	} else if w.lacks, err = a.lacks(ctx, control.Ready); err != nil {
-		return nil, err
+	case q.Well:
+		w.isLacksUnknown = true
+	default:
+		if w.lacks, err = a.lacks(ctx, control.Ready); err != nil {
+			return nil, err
+		}
 	}
 	for _, lack := range w.lacks {
 		if slices.Contains(w.touched, lack.Alias) {

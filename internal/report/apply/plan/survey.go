@@ -75,13 +75,23 @@ func (s Survey) hostsOf(f part.File) []netip.Addr {
 	if all == nil && s.Hosts == nil { // it renames or removes what this host has
 		all = s.hostsAfter(s.Cluster.Own, f.Name)
 	}
-	all = append(all, s.named(s.Hosts)...)
-	for _, a := range slices.Clone(all) {
-		all = append(all, s.hostsAfter(s.Trials[a].Holdings, f.Name)...)
+	first := setOf(all, s.named(s.Hosts))
+	found := maps.Clone(first)
+	for host := range first {
+		maps.Copy(found, setOf(s.hostsAfter(s.Trials[host].Holdings, f.Name)))
 	}
-	all = slices.DeleteFunc(all, func(a netip.Addr) bool { return !s.Cluster.has(a) })
-	slices.SortFunc(all, netip.Addr.Compare)
-	return slices.Compact(all)
+	return slices.DeleteFunc(sorted(found), func(a netip.Addr) bool { return !s.Cluster.has(a) })
+}
+
+// setOf returns each host of some lists once. A list has a host once for each of its services.
+func setOf(lists ...[]netip.Addr) map[netip.Addr]bool {
+	set := map[netip.Addr]bool{}
+	for _, list := range lists {
+		for _, host := range list {
+			set[host] = true
+		}
+	}
+	return set
 }
 
 func (c Cluster) has(a netip.Addr) bool {
@@ -133,12 +143,14 @@ func (s Survey) Questions() map[netip.Addr]Question {
 	targets := s.targets()
 	var peers [][]netip.Addr
 	for _, a := range sorted(targets) {
-		peers = append(peers, append([]netip.Addr{a}, s.Trials[a].Addresses...))
+		// If no host has a further address, the questions stay the same, and one round is enough.
+		further := slices.DeleteFunc(slices.Clone(s.Trials[a].Addresses), func(other netip.Addr) bool { return other == a })
+		peers = append(peers, append([]netip.Addr{a}, further...))
 	}
 	all := map[netip.Addr]Question{}
 	for a, files := range targets {
 		if !s.isLeftOut(a) {
-			all[a] = Question{Files: files, Peers: peers, Settled: s.isSettled(s.Trials[a].Unfinished)}
+			all[a] = Question{Files: files, Peers: peers, Settled: s.isSettled(s.Trials[a].Unfinished), Well: slices.Contains(s.Cluster.Well, a)}
 		}
 	}
 	return all
