@@ -30,18 +30,6 @@ type Host struct {
 	Unmet bool
 }
 
-// Contact is what heartbeats and questions show better than the table. The zero value is nothing.
-type Contact uint8
-
-// The contacts.
-const (
-	Deaf   Contact = iota + 1 // the host is heard, but packets to it do not arrive
-	Silent                    // the table calls it alive, but it does not respond
-)
-
-// Contacts has those of the hosts about which the table is wrong.
-type Contacts map[netip.Addr]Contact
-
 // Label returns the name of the host, or its address.
 func (h Host) Label() string { return cmp.Or(h.Name, h.Address.String()) }
 
