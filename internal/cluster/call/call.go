@@ -4,6 +4,9 @@
 // Each kind of request is one [Request], from [Declare]. The caller and the handler both use that
 // value, so the compiler checks that they agree. [Peers] encodes requests and relays them.
 //
+// [Gather] is the one way to ask many hosts. It returns a [Reply] for each. A [Cache] keeps the
+// replies of all hosts for the next caller, and decides how long they count.
+//
 // Below that, [Calls] carries bytes. A result is compressed and sent in parts that fit a packet each.
 // The caller repeats its request until it has all parts, and says which ones it has. Results are kept
 // for a while, so a repeated request does no work twice.

@@ -18,8 +18,8 @@ import (
 
 // DeclareGuarded returns a Direct request that only hosts with the key of a database may send and
 // answer. about returns its alias, or "" for all aliases of the receiver.
-func DeclareGuarded[Args, Reply any](name string, about func(Args) string) Request[Args, Reply] {
-	r := Declare[Args, Reply](name, Direct)
+func DeclareGuarded[Args, Value any](name string, about func(Args) string) Request[Args, Value] {
+	r := Declare[Args, Value](name, Direct)
 	r.about = about
 	declarations[len(declarations)-1].Guarded = true
 	return r

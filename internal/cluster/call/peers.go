@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"murakumo/internal/core/catalog"
@@ -23,8 +24,9 @@ type Peers struct {
 
 // handler is a [Handler] that takes and returns JSON.
 type handler struct {
-	route Route
-	serve func(ctx context.Context, from netip.Addr, m message) []byte
+	route  Route
+	serve  func(ctx context.Context, from netip.Addr, m message) []byte
+	served *atomic.Int64 // how many requests it has had
 }
 
 // message is a request as it travels: a JSON object with a field that has the name of the request,
@@ -64,6 +66,15 @@ func (p *Peers) Handles(d Declaration) bool {
 // Forget removes the handler of a request, so that a test can play a host whose release lacks it.
 func (p *Peers) Forget(name string) { delete(p.handlers, name) }
 
+// Served returns how many requests of each name this host has had, so that a test can count the cost of a command.
+func (p *Peers) Served() map[string]int {
+	counts := map[string]int{}
+	for name, h := range p.handlers {
+		counts[name] = int(h.served.Load())
+	}
+	return counts
+}
+
 // Heard returns the nodes from which a request has come since a time. Of a relayed request, that is
 // the relay.
 func (p *Peers) Heard(since time.Time) []netip.Addr {
@@ -92,6 +103,7 @@ func (p *Peers) dispatch(ctx context.Context, source netip.Addr, request []byte)
 		return null
 	}
 	h := p.handlers[m.name]
+	h.served.Add(1)
 	if h.route == Relayable && m.sender.IsValid() {
 		return h.serve(ctx, m.sender, m)
 	}

@@ -7,19 +7,20 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// Request is one kind of request between hosts. It carries Args, and its handler returns a Reply.
+// Request is one kind of request between hosts. It carries Args, and its handler returns a Value.
 // Both travel as JSON, and hosts of all releases have to agree on them.
 //
 // A host replies null if its release lacks the request, or if it cannot decode the arguments. The
-// caller then gets the zero Reply and no error. So if that matters, let Reply be a pointer.
-type Request[Args, Reply any] struct {
+// caller then gets the zero Value and no error. So if that matters, let Value be a pointer.
+type Request[Args, Value any] struct {
 	name  string
 	route Route
-	about func(Args) string // nil unless it is guarded, see [DeclareGuarded]
+	about func(Args) string     // nil unless it is guarded, see [DeclareGuarded]
+	clock func(Value) time.Time // nil unless its replies show a clock, see [Request.WithClock]
 }
 
 // Route is the way that a request may take.
@@ -47,9 +48,9 @@ const (
 // and the encryption does not cover the source address. An attacker without the key can send a
 // recorded request again from any address. So use from for logs and reports. It must not grant a
 // right, and the safety of data must not depend on it.
-type Handler[Args, Reply any] func(ctx context.Context, from netip.Addr, args Args) Reply
+type Handler[Args, Value any] func(ctx context.Context, from netip.Addr, args Args) Value
 
-// Nothing is the Args or the Reply of a request that needs none. It travels as true.
+// Nothing is the Args or the Value of a request that needs none. It travels as true.
 type Nothing struct{}
 
 // MarshalJSON returns true.
@@ -71,16 +72,16 @@ var declarations []Declaration
 
 // Declare returns a request, for a variable at the top level of a package. The name travels, so it
 // never changes. Declare panics if the name is in use.
-func Declare[Args, Reply any](name string, route Route) Request[Args, Reply] {
+func Declare[Args, Value any](name string, route Route) Request[Args, Value] {
 	isDeclared := slices.ContainsFunc(declarations, func(d Declaration) bool { return d.Name == name })
 	if isDeclared || name == senderField || name == sealField {
 		panic("the name of the request " + name + " is in use")
 	}
 	declarations = append(declarations, Declaration{
 		Name: name, Route: route,
-		Args: reflect.TypeFor[Args](), Reply: reflect.TypeFor[Reply](),
+		Args: reflect.TypeFor[Args](), Reply: reflect.TypeFor[Value](),
 	})
-	return Request[Args, Reply]{name: name, route: route}
+	return Request[Args, Value]{name: name, route: route}
 }
 
 // Declarations returns all requests of this program, sorted by name.
@@ -90,7 +91,7 @@ func Declarations() []Declaration {
 }
 
 // Handle sets the handler of the request on this host. Call it before [Calls.Run].
-func (r Request[Args, Reply]) Handle(p *Peers, handle Handler[Args, Reply]) {
+func (r Request[Args, Value]) Handle(p *Peers, handle Handler[Args, Value]) {
 	serve := func(ctx context.Context, from netip.Addr, m message) []byte {
 		var args Args
 		if json.Unmarshal(m.args, &args) != nil {
@@ -102,12 +103,12 @@ func (r Request[Args, Reply]) Handle(p *Peers, handle Handler[Args, Reply]) {
 		}
 		return p.guard(m, r.about(args), reply)
 	}
-	p.handlers[r.name] = handler{route: r.route, serve: serve}
+	p.handlers[r.name] = handler{route: r.route, serve: serve, served: new(atomic.Int64)}
 }
 
 // Ask sends the request to a host, and waits for the reply until ctx is done. If the host is this
 // one, Ask calls the handler.
-func (r Request[Args, Reply]) Ask(ctx context.Context, p *Peers, to netip.Addr, args Args) (Reply, error) {
+func (r Request[Args, Value]) Ask(ctx context.Context, p *Peers, to netip.Addr, args Args) (Value, error) {
 	m := r.message(args)
 	if r.about == nil {
 		return r.decode(p.exchange(ctx, to, m.encode()))
@@ -126,40 +127,21 @@ func (r Request[Args, Reply]) Ask(ctx context.Context, p *Peers, to netip.Addr, 
 }
 
 // AskOnce sends an unguarded request to another host, and does not repeat it. So a late reply was not lost.
-func (r Request[Args, Reply]) AskOnce(ctx context.Context, p *Peers, to netip.Addr, args Args) (Reply, error) {
+func (r Request[Args, Value]) AskOnce(ctx context.Context, p *Peers, to netip.Addr, args Args) (Value, error) {
 	return r.decode(p.do(ctx, to, r.message(args).encode(), nil))
 }
 
 // AskUntil sends an unguarded request to another host, and repeats it only until a time, after which it is
 // out of date. It waits for the reply until ctx is done: a slow link delays that, and does not lose it.
-func (r Request[Args, Reply]) AskUntil(ctx context.Context, p *Peers, to netip.Addr, args Args, outdated time.Time) (Reply, error) {
+func (r Request[Args, Value]) AskUntil(ctx context.Context, p *Peers, to netip.Addr, args Args, outdated time.Time) (Value, error) {
 	again := time.NewTicker(repeatAfter)
 	defer again.Stop()
 	defer time.AfterFunc(time.Until(outdated), again.Stop).Stop()
 	return r.decode(p.do(ctx, to, r.message(args).encode(), again.C))
 }
 
-// AskAll sends the request to several hosts at once. It returns the replies by host, when all have
-// come or ctx is done. A host that has not replied is missing.
-func (r Request[Args, Reply]) AskAll(ctx context.Context, p *Peers, hosts []netip.Addr, args Args) map[netip.Addr]Reply {
-	replies := map[netip.Addr]Reply{}
-	var mu sync.Mutex // guards replies
-	var asking sync.WaitGroup
-	for _, host := range hosts {
-		asking.Go(func() {
-			if reply, err := r.Ask(ctx, p, host, args); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				replies[host] = reply
-			}
-		})
-	}
-	asking.Wait()
-	return replies
-}
-
 // AskVia sends a Relayable request through the host via. If via is invalid, it sends it straight.
-func (r Request[Args, Reply]) AskVia(ctx context.Context, p *Peers, via, to netip.Addr, args Args) (Reply, error) {
+func (r Request[Args, Value]) AskVia(ctx context.Context, p *Peers, via, to netip.Addr, args Args) (Value, error) {
 	if !via.IsValid() {
 		return r.Ask(ctx, p, to, args)
 	}
@@ -169,28 +151,17 @@ func (r Request[Args, Reply]) AskVia(ctx context.Context, p *Peers, via, to neti
 // Reach sends a Relayable request to a host. If no reply comes in half of the time, other hosts relay
 // the request: a firewall may block the way between these two hosts. via is the relay that brought
 // the reply, and invalid if none was needed.
-func (r Request[Args, Reply]) Reach(ctx context.Context, p *Peers, to netip.Addr, args Args) (reply Reply, via netip.Addr, err error) {
-	straight, cancel := firstHalf(ctx)
-	defer cancel()
-	reply, err = r.Ask(straight, p, to, args)
-	if err == nil {
-		return reply, netip.Addr{}, nil
-	}
-	relayed, ok := p.exchangeViaAny(ctx, to, r.message(args).encode())
-	if !ok {
-		return reply, netip.Addr{}, err
-	}
-	reply, err = r.decode(relayed.reply, nil)
-	return reply, relayed.via, err
+func (r Request[Args, Value]) Reach(ctx context.Context, p *Peers, to netip.Addr, args Args) (reply Value, via netip.Addr, err error) {
+	return r.askOrRelay(ctx, p, to, args)
 }
 
-func (r Request[Args, Reply]) message(args Args) message {
+func (r Request[Args, Value]) message(args Args) message {
 	return message{name: r.name, args: encode(args)}
 }
 
 // decode decodes the result of an exchange.
-func (Request[Args, Reply]) decode(encoded json.RawMessage, err error) (Reply, error) {
-	var reply Reply
+func (Request[Args, Value]) decode(encoded json.RawMessage, err error) (Value, error) {
+	var reply Value
 	if err == nil {
 		err = json.Unmarshal(encoded, &reply)
 	}
