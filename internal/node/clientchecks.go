@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
@@ -58,6 +59,5 @@ func (c *Core) isSilentActive(alias string, host netip.Addr, since time.Time) bo
 
 // mayHearUs reports whether the heartbeats of this host arrive at another one, or whether that one expects none.
 func (c *Core) mayHearUs(host netip.Addr) bool {
-	life := c.gossip.Life(host)
-	return life.Far || life.HearsUs && c.gossip.Hears(host)
+	return c.gossip.Life(host).Far || c.gossip.Presence(host) == gossip.Heard
 }

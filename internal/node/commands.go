@@ -25,10 +25,10 @@ func (c *Core) addSurvey(names *naming.Names, isSimulated bool) {
 		Version:     func() string { return c.version },
 		GoneStatics: func() []problem.Problem { return c.statics.Gone(c.Local.HasRecordFor) },
 	}
-	c.Survey = &survey.Survey{
+	c.Survey = survey.New(survey.Options{
 		Log: c.log, View: c.View, Config: c.config, State: c.state, Gossip: c.gossip, Peers: c.Peers,
-		LocalDatabases: c.databases, Leases: c.leases, Names: names, Local: c.Local, Missed: wake.New(),
-	}
+		LocalDatabases: c.databases, Leases: c.leases, Names: names, Local: c.Local,
+	})
 	c.Past = &past.Past{
 		View: c.View, Config: c.config, State: c.state, Journal: c.journal, Gossip: c.gossip, Peers: c.Peers,
 		Health: c.health, Duties: c.duties, Leases: c.leases, Names: names, Survey: c.Survey, Local: c.Local,

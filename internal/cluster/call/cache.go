@@ -25,7 +25,7 @@ const (
 	roundKept = time.Second
 
 	// lateTimeout is how long a request to a late host waits, and the time between two of them.
-	lateTimeout = 2 * time.Second
+	lateTimeout = Timeout
 	// lateWanted is for how long after a missed round a host is asked. It spans the time between two scrapes.
 	lateWanted = 90 * time.Second
 	// quickReply is the time within which a host has to reply in order to be late no more.
@@ -240,7 +240,7 @@ func (c *Cache[Value]) ask(ctx context.Context, hosts []netip.Addr) map[netip.Ad
 
 // askOne returns the new state of a host. Without a reply, the host is late from now on.
 func (c *Cache[Value]) askOne(ctx context.Context, host netip.Addr) Cached[Value] {
-	reply := c.options.Request.reach(ctx, c.options.Peers, host, Nothing{})
+	reply := c.options.Request.Reach(ctx, c.options.Peers, host, Nothing{})
 	if reply.OK() {
 		return JustReceived(reply.Value)
 	}

@@ -48,6 +48,9 @@ const (
 	headSize = 9
 )
 
+// ErrNoResponse is the error of a request whose time is over.
+var ErrNoResponse = errors.New("no response")
+
 // Calls are the calls of a daemon, in both directions.
 type Calls struct {
 	send     func(to netip.Addr, b []byte)
@@ -119,7 +122,7 @@ func (c *Calls) do(ctx context.Context, to netip.Addr, body []byte, again <-chan
 			return result, nil
 		case <-again:
 		case <-ctx.Done():
-			return nil, errors.New("no response")
+			return nil, ErrNoResponse
 		}
 	}
 }

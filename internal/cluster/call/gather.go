@@ -8,6 +8,8 @@ import (
 )
 
 const (
+	// Timeout is how long a host waits for the reports of other hosts.
+	Timeout = 2 * time.Second
 	// AtOnce is how many requests [Gather] has open at a time: their replies take the same way as heartbeats.
 	AtOnce = 32
 	// maxAsked is how many hosts it asks at most. If each host is scraped, each gets that many requests.
@@ -55,9 +57,9 @@ func (r Request[Args, Value]) Straight() Request[Args, Value] {
 	return r
 }
 
-// reach sends the request to a host, and waits for the reply until ctx is done. If a Relayable request
+// Reach sends the request to a host, and waits for the reply until ctx is done. If a Relayable request
 // has no reply after half of that time, other hosts relay it: a firewall may block the straight way.
-func (r Request[Args, Value]) reach(ctx context.Context, p *Peers, to netip.Addr, args Args) Reply[Value] {
+func (r Request[Args, Value]) Reach(ctx context.Context, p *Peers, to netip.Addr, args Args) Reply[Value] {
 	reply := Reply[Value]{Host: to, Asked: time.Now()}
 	var err error
 	reply.Value, reply.Via, err = r.askOrRelay(ctx, p, to, args)
@@ -110,7 +112,7 @@ func (r Request[Args, Value]) AskAll(ctx context.Context, p *Peers, hosts []neti
 	if r.route == Direct {
 		atOnce = len(hosts)
 	}
-	ask := func(host netip.Addr) Reply[Value] { return r.reach(ctx, p, host, args) }
+	ask := func(host netip.Addr) Reply[Value] { return r.Reach(ctx, p, host, args) }
 	values := map[netip.Addr]Value{}
 	for _, reply := range askInTurns(ctx, hosts, atOnce, ask) {
 		if reply.OK() {

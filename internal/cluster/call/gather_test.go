@@ -68,7 +68,7 @@ var clockRequest = Declare[int64, time.Time]("time", Relayable).WithClock(func(t
 func TestReplyHasClock(t *testing.T) {
 	const takes = 100 * time.Millisecond
 	inChain(t, func(t *testing.T, ctx context.Context, c *chain) {
-		if r := clockRequest.reach(ctx, c.peers[client], server, 0); r.Missing != Unknown {
+		if r := clockRequest.Reach(ctx, c.peers[client], server, 0); r.Missing != Unknown {
 			t.Errorf("a host without the request replies %+v", r)
 		}
 		synctest.Wait()
@@ -78,11 +78,11 @@ func TestReplyHasClock(t *testing.T) {
 			return time.Now().Add(time.Duration(ahead))
 		})
 		for ahead, want := range map[time.Duration]time.Duration{time.Hour: time.Hour, -time.Second: -time.Second, takes / 2: 0} {
-			if r := clockRequest.reach(ctx, c.peers[client], server, int64(ahead)); !r.OK() || r.ClockAhead != want {
+			if r := clockRequest.Reach(ctx, c.peers[client], server, int64(ahead)); !r.OK() || r.ClockAhead != want {
 				t.Errorf("a clock that is %v ahead gives %+v", ahead, r)
 			}
 		}
-		if r := clockRequest.reach(ctx, c.peers[client], dead, 0); r.Missing != NoResponse || r.Host != dead {
+		if r := clockRequest.Reach(ctx, c.peers[client], dead, 0); r.Missing != NoResponse || r.Host != dead {
 			t.Errorf("a dead host replies %+v", r)
 		}
 	})

@@ -148,13 +148,6 @@ func (r Request[Args, Value]) AskVia(ctx context.Context, p *Peers, via, to neti
 	return r.decode(p.exchangeVia(ctx, via, to, r.message(args).encode()))
 }
 
-// Reach sends a Relayable request to a host. If no reply comes in half of the time, other hosts relay
-// the request: a firewall may block the way between these two hosts. via is the relay that brought
-// the reply, and invalid if none was needed.
-func (r Request[Args, Value]) Reach(ctx context.Context, p *Peers, to netip.Addr, args Args) (reply Value, via netip.Addr, err error) {
-	return r.askOrRelay(ctx, p, to, args)
-}
-
 func (r Request[Args, Value]) message(args Args) message {
 	return message{name: r.name, args: encode(args)}
 }

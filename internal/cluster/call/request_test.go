@@ -104,9 +104,9 @@ func TestHandlerKnowsSender(t *testing.T) {
 // A request reaches a host to which only a relay has a way, and its handler knows the first sender.
 func TestRelay(t *testing.T) {
 	inChain(t, func(t *testing.T, ctx context.Context, c *chain) {
-		from, via, err := readRequest.Reach(ctx, c.peers[client], third, Nothing{})
-		if err != nil || via != server || from != client {
-			t.Errorf("from %v via %v, %v", from, via, err)
+		reply := readRequest.Reach(ctx, c.peers[client], third, Nothing{})
+		if !reply.OK() || reply.Via != server || reply.Value != client {
+			t.Errorf("%+v", reply)
 		}
 		want := []string{
 			`{"relay":{"to":"10.0.0.3","question":{"read":true},"seconds":1}}`,

@@ -108,11 +108,7 @@ func (c *comparer) livingOthers() (hosts []netip.Addr) {
 func (c *comparer) reexamineOthers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	for _, h := range c.livingOthers() {
-		asking.Go(func() { _, _ = ExamineIfCalmRequest.Ask(ctx, c.Peers, h, c.name) })
-	}
-	asking.Wait()
+	ExamineIfCalmRequest.AskAll(ctx, c.Peers, c.livingOthers(), c.name)
 }
 
 // askOthers returns the other living data hosts, and their examinations. A host that does not respond
@@ -121,16 +117,10 @@ func (c *comparer) askOthers(ctx context.Context) (hosts []netip.Addr, all []dbr
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	hosts = c.livingOthers()
-	all = make([]dbreport.Examination, len(hosts))
-	var asking sync.WaitGroup
-	for i, h := range hosts {
-		asking.Go(func() {
-			if facts, err := FactsRequest.Ask(ctx, c.Peers, h, call.Nothing{}); err == nil {
-				all[i] = facts.Databases.Of(c.name)
-			}
-		})
+	facts := FactsRequest.Straight().AskAll(ctx, c.Peers, hosts, call.Nothing{})
+	for _, host := range hosts {
+		all = append(all, facts[host].Databases.Of(c.name))
 	}
-	asking.Wait()
 	return hosts, all
 }
 

@@ -88,11 +88,14 @@ func (d *Databases) handleSource(ctx context.Context, _ netip.Addr, alias string
 
 // QuerySummary returns the summary of a host. The handler is handleDatabases.
 func (p dbPeers) QuerySummary(ctx context.Context, host netip.Addr) (dbreport.Summary, error) {
-	databases, _, err := DatabasesRequest.Reach(ctx, p.Peers, host, call.Nothing{})
-	if db := databases[p.name]; db != nil {
-		return db.Summary, err
+	reply := DatabasesRequest.Reach(ctx, p.Peers, host, call.Nothing{})
+	if !reply.OK() {
+		return dbreport.Summary{}, call.ErrNoResponse
 	}
-	return dbreport.Summary{}, err
+	if db := reply.Value[p.name]; db != nil {
+		return db.Summary, nil
+	}
+	return dbreport.Summary{}, nil
 }
 
 // QueryLogEnd returns how far the log of a primary goes.

@@ -71,12 +71,12 @@ func (c *Drains) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
 	}
 	for _, host := range slices.SortedFunc(maps.Keys(aliasesOn), netip.Addr.Compare) {
 		asking, cancel := context.WithTimeout(ctx, call.Timeout)
-		failures, _, err := clientcheck.UnconfirmedRequest.Reach(asking, c.Peers, host, call.Nothing{})
+		reply := clientcheck.UnconfirmedRequest.Reach(asking, c.Peers, host, call.Nothing{})
 		cancel()
 		for _, alias := range aliasesOn[host] {
-			if failure, isOpen := failures[alias]; isOpen {
+			if failure, isOpen := reply.Value[alias]; isOpen {
 				all = append(all, unconfirmed{alias: alias, active: host, failure: failure})
-			} else if err != nil {
+			} else if !reply.OK() {
 				all = append(all, unconfirmed{alias: alias, active: host, failure: "that host does not respond, so no result is known"})
 			}
 		}

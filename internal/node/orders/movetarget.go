@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/wake"
 )
@@ -55,7 +56,7 @@ func (c *Holds) whyLost(ctx context.Context, w *targetWatch) string {
 
 // isMute reports whether this host misses another one, and gets no response through others either.
 func (c *Holds) isMute(ctx context.Context, host roster.Host) bool {
-	isMissed := host.IsSilent() || c.Local.MissesHeartbeats(host.Address)
+	isMissed := host.IsSilent() || c.Gossip.Presence(host.Address) == gossip.Missed
 	return isMissed && !c.Local.Responds(ctx, host.Address, muteTimeout) && ctx.Err() == nil
 }
 

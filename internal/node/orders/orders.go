@@ -47,8 +47,6 @@ type Local interface {
 	DrainedAt() time.Time
 	// VoterList returns the hosts that vote now.
 	VoterList() []netip.Addr
-	// MissesHeartbeats reports whether this host expects the heartbeats of a host in vain.
-	MissesHeartbeats(host catalog.Owner) bool
 	// Responds reports whether a host responds in time, to this host or to others.
 	Responds(ctx context.Context, host netip.Addr, within time.Duration) bool
 }

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -33,39 +32,35 @@ func (c *Moves) recheck(ctx context.Context, alias string) comparisons {
 	if !s.IsExclusive() || isHere && c.LocalDatabases.Get(alias) == nil { // it has no database
 		return nil
 	}
-	var mu sync.Mutex // guards responding and found
-	var responding []roster.Candidate
-	found := comparisons{}
 	// Nobody waits for a primary that does not work.
 	worthAsking := s.Select(func(n roster.Candidate) bool { return n.IsAlive() && (n.Healthy || !n.HasDuty()) })
-	askEach(ctx, worthAsking, func(ctx context.Context, n roster.Candidate) {
-		if _, err := dbduty.ExamineRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && !n.HasDuty() {
-			mu.Lock()
-			defer mu.Unlock()
-			responding = append(responding, n)
-		}
+	examined := askEach(ctx, c.Peers, dbduty.ExamineRequest, worthAsking, alias)
+	replicas := s.Select(func(n roster.Candidate) bool {
+		_, responds := examined[n.Address]
+		return responds && !n.HasDuty()
 	})
-	askEach(ctx, responding, func(ctx context.Context, n roster.Candidate) {
-		if reply, err := dbduty.CompareRequest.Ask(ctx, c.Peers, n.Address, alias); err == nil && reply != nil {
-			mu.Lock()
-			defer mu.Unlock()
-			found[n.Address] = *reply
+	found := comparisons{}
+	for host, comparison := range askEach(ctx, c.Peers, dbduty.CompareRequest, replicas, alias) {
+		if comparison != nil {
+			found[host] = *comparison
 		}
-	})
+	}
 	c.Survey.Forget()
 	c.awaitTable(ctx, alias, found)
 	return found
 }
 
-// askEach asks hosts at the same time.
-func askEach(ctx context.Context, hosts []roster.Candidate, ask func(context.Context, roster.Candidate)) {
+// askEach makes one round of a recheck.
+func askEach[Value any](
+	ctx context.Context, peers *call.Peers, request call.Request[string, Value], hosts []roster.Candidate, alias string,
+) map[netip.Addr]Value {
 	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	for _, n := range hosts {
-		asking.Go(func() { ask(ctx, n) })
+	var addresses []netip.Addr
+	for _, host := range hosts {
+		addresses = append(addresses, host.Address)
 	}
+	return request.AskAll(ctx, peers, addresses, alias)
 }
 
 // awaitTable waits for a moment until the hosts have published what they have found.

@@ -40,7 +40,13 @@ func (x *Alarms) fetchBoards(ctx context.Context, args alarmsArgs) (voices []ala
 	}
 	for some := range slices.Chunk(hosts, boardsAtOnce) {
 		asking, cancel := context.WithTimeout(ctx, boardsTimeout)
-		call.AskInTurns(asking, some, func(host netip.Addr) { x.fetchBoard(asking, host, args) })
+		call.Gather(asking, some, func(host netip.Addr) call.Reply[*alarmsReply] {
+			reply := alarmsRequest.Reach(asking, x.past.Peers, host, args)
+			if reply.OK() { // at once: another host may keep the round waiting
+				x.mergeBoard(host, reply.Value, reply.ClockAhead)
+			}
+			return reply
+		})
 		cancel()
 		if x.hasAskedEnough(x.voicesSince(since), some[len(some)-1]) {
 			break
@@ -86,15 +92,11 @@ func (x *Alarms) turn(voices []alarm.Voice, place int) int {
 	return place
 }
 
-func (x *Alarms) fetchBoard(ctx context.Context, host netip.Addr, args alarmsArgs) {
-	begin := time.Now()
-	reply, _, err := alarmsRequest.Reach(ctx, x.past.Peers, host, args)
-	if err != nil || reply == nil {
-		return
-	}
+// mergeBoard takes the alarms and the voice of a host.
+func (x *Alarms) mergeBoard(host netip.Addr, reply *alarmsReply, clockAhead time.Duration) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.board.Merge(reply.Alarms, -call.Ahead(reply.Now, begin), time.Now())
+	x.board.Merge(reply.Alarms, -clockAhead, time.Now())
 	x.save()
 	if delete(x.voices, host); reply.IsVoice {
 		x.voices[host] = heardVoice{alarm.Voice{Host: host, Unknown: reply.Unknown, Destinations: reply.Destinations}, time.Now()}

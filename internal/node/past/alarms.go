@@ -39,7 +39,7 @@ const (
 )
 
 // alarmsRequest returns the board of a host.
-var alarmsRequest = call.Declare[alarmsArgs, *alarmsReply]("alarms", call.Relayable)
+var alarmsRequest = call.Declare[alarmsArgs, *alarmsReply]("alarms", call.Relayable).WithClock((*alarmsReply).clock)
 
 type alarmsArgs struct {
 	// HasNews reports that something has just changed on the sender, and HasOpen that its board has an open alarm.
@@ -54,6 +54,13 @@ type alarmsReply struct {
 	Alarms  []alarm.Alarm `json:"alarms,omitempty"`
 	// Destinations are the marks of those that the host has.
 	Destinations []string `json:"destinations,omitempty"`
+}
+
+func (r *alarmsReply) clock() time.Time {
+	if r == nil {
+		return time.Time{}
+	}
+	return r.Now
 }
 
 // Alarms is the part of a node that tells people of outages.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -122,18 +121,14 @@ func (c *Past) recall(ctx context.Context, nodes []why.Node, alias string, since
 	x := sighting.Extract{Since: since, Alias: alias}
 	c.Journal.Outages.Use(func(a *sighting.Archive) { x.Window = a.Window(answering(nodes)) })
 	e := sighting.Evidence{Now: time.Now().UTC().Truncate(time.Millisecond)} // each log reaches at least until then
-	var mu sync.Mutex                                                        // guards e
-	askNodes(ctx, nodes, func(ctx context.Context, n *why.Node) {
-		log, misses := c.askLog(ctx, n, x), false
-		if c.Journal.Outages.Use(func(a *sighting.Archive) { misses = a.Misses(log, x.Window) }); misses {
-			log = c.askLog(ctx, n, sighting.Extract{})
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		if n.Missing == 0 {
-			e.Logs = append(e.Logs, log)
-		}
+	logs := askNodes(ctx, c, nodes, func(ctx context.Context, n *why.Node) call.Reply[sighting.Log] {
+		return c.askWholeLog(ctx, n.Address, x)
 	})
+	for _, log := range logs {
+		if log.OK() {
+			e.Logs = append(e.Logs, log.Value)
+		}
+	}
 	slices.SortFunc(e.Logs, func(a, b sighting.Log) int { return a.Host.Compare(b.Host) })
 	why.NoteAbsent(&e, nodes)
 	c.Journal.Outages.Use(func(a *sighting.Archive) {
@@ -145,15 +140,25 @@ func (c *Past) recall(ctx context.Context, nodes []why.Node, alias string, since
 	return past
 }
 
-// askLog returns the log of a node, with the times of our clock.
-func (c *Past) askLog(ctx context.Context, n *why.Node, x sighting.Extract) sighting.Log {
-	begin := time.Now()
-	reply, _, err := sightingsRequest.Reach(ctx, c.Peers, n.Address, sightingsArgs{begin, x})
-	if err != nil || reply == nil {
-		c.noteNoResponse(n, begin)
-		return sighting.Log{}
+// askWholeLog is askLog, but asks for all of the log if the extract lacks what the archive needs.
+func (c *Past) askWholeLog(ctx context.Context, host netip.Addr, x sighting.Extract) call.Reply[sighting.Log] {
+	log := c.askLog(ctx, host, x)
+	misses := false
+	c.Journal.Outages.Use(func(a *sighting.Archive) { misses = a.Misses(log.Value, x.Window) })
+	if log.OK() && misses {
+		return c.askLog(ctx, host, sighting.Extract{})
 	}
-	return reply.Log.Checked(n.Address, call.Ahead(reply.Now, begin))
+	return log
+}
+
+// askLog returns the log of a host, with the times of our clock.
+func (c *Past) askLog(ctx context.Context, host netip.Addr, x sighting.Extract) call.Reply[sighting.Log] {
+	reply := sightingsRequest.Reach(ctx, c.Peers, host, sightingsArgs{time.Now(), x})
+	log := call.Reply[sighting.Log]{Host: host, Missing: reply.Missing, Asked: reply.Asked}
+	if reply.OK() {
+		log.Value = reply.Value.Log.Checked(host, reply.ClockAhead)
+	}
+	return log
 }
 
 // adoptOutages takes what this host lacks from two keepers, and from the last host: all keepers can be new.
@@ -167,29 +172,27 @@ func (c *Past) adoptOutages(ctx context.Context, nodes []why.Node) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	for i, n := range nodes {
-		if slices.Contains(sources, n.Address) {
-			asking.Go(func() { c.adoptFrom(ctx, &nodes[i], lack) })
-		}
-	}
+	nodeOf := byAddress(nodes)
+	call.Gather(ctx, sources, func(host netip.Addr) call.Reply[outagesReply] { return c.adoptFrom(ctx, nodeOf[host], lack) })
 }
 
-func (c *Past) adoptFrom(ctx context.Context, n *why.Node, lack sighting.Lack) {
+// adoptFrom takes the outages of a node, part by part. It returns the last reply.
+func (c *Past) adoptFrom(ctx context.Context, n *why.Node, lack sighting.Lack) (reply call.Reply[outagesReply]) {
 	for i := range maxCopies {
-		begin := time.Now()
-		reply, _, err := outagesRequest.Reach(ctx, c.Peers, n.Address, outagesArgs{begin, lack})
-		if err != nil && i == 0 && c.Gossip.Silence(n.Address) >= time.Since(begin)/2 { // do not wait for it again
-			c.noteNoResponse(n, begin)
+		reply = outagesRequest.Reach(ctx, c.Peers, n.Address, outagesArgs{time.Now(), lack})
+		missesFirst := i == 0 && reply.Missing == call.NoResponse
+		if missesFirst && c.Gossip.Silence(n.Address) >= time.Since(reply.Asked)/2 { // do not wait for it again
+			c.noteNoResponse(n, reply.Asked)
 		}
-		if err != nil || len(reply.Files) == 0 {
-			return
+		part := reply.Value.Copy
+		if !reply.OK() || len(part.Files) == 0 {
+			break
 		}
-		offset := call.Ahead(reply.Now, begin)
-		c.Journal.Outages.Use(func(a *sighting.Archive) { a.Adopt(reply.Copy, offset, time.Now()) })
-		if lack.After = reply.Files[len(reply.Files)-1].Subject; !reply.HasMore {
-			return
+		c.Journal.Outages.Use(func(a *sighting.Archive) { a.Adopt(part, reply.ClockAhead, time.Now()) })
+		if !part.HasMore {
+			break
 		}
+		lack.After = part.Files[len(part.Files)-1].Subject
 	}
+	return reply
 }

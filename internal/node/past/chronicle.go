@@ -73,9 +73,9 @@ func (c *Past) Chronicle(ctx context.Context) why.Chronicle {
 	}
 	j.keep(roster.Hosts(c.View(), nil))
 	nodes := c.nodes(roster.Service{})
-	askNodes(ctx, nodes, func(ctx context.Context, n *why.Node) {
+	askNodes(ctx, c, nodes, func(ctx context.Context, n *why.Node) call.Reply[newsReply] {
 		held := cmp.Or(j.copies[n.Address], &journalCopy{}) // the node may have joined this moment
-		c.updateCopy(ctx, n, held, min(maxPast, maxCopied/len(j.copies)))
+		return c.updateCopy(ctx, n, held, min(maxPast, maxCopied/len(j.copies)))
 	})
 	sources := ""
 	for _, n := range nodes {
@@ -108,21 +108,20 @@ func (j *journals) keep(hosts []roster.Host) {
 }
 
 // updateCopy asks a node for what the copy of its journal lacks, and gives the node that journal.
-func (c *Past) updateCopy(ctx context.Context, n *why.Node, held *journalCopy, limit int) {
+func (c *Past) updateCopy(ctx context.Context, n *why.Node, held *journalCopy, limit int) call.Reply[newsReply] {
 	if len(held.entries) > 2*limit {
 		held.next = journal.Cursor{}
 	}
-	begin := time.Now()
-	got, _, err := newsRequest.Reach(ctx, c.Peers, n.Address, newsArgs{After: held.next, Limit: limit})
-	if err != nil || got.Now.IsZero() {
-		n.Missing = why.NoResponse
-		return
+	reply := newsRequest.Reach(ctx, c.Peers, n.Address, newsArgs{After: held.next, Limit: limit})
+	if !reply.OK() {
+		return reply
 	}
+	got := reply.Value
 	if got.Whole {
 		held.entries = nil
 	}
-	offset := call.Ahead(got.Now, begin)
 	held.entries, held.next = append(held.entries, got.Entries...), got.Next
 	n.Journal = slices.Clone(held.entries)
-	n.Correct(offset)
+	n.Correct(reply.ClockAhead)
+	return reply
 }

@@ -31,8 +31,6 @@ type Survey interface {
 
 // Local is what the past needs to know of this host; see package survey.
 type Local interface {
-	// IsDeaf reports whether a host is heard, and does not hear this host.
-	IsDeaf(host catalog.Owner) bool
 	// OwnDowns returns what was down on this host at the latest look.
 	OwnDowns() map[alarm.Topic]bool
 	// VoterList returns the hosts that vote now.

@@ -3,10 +3,12 @@ package past
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 	"time"
 
 	"murakumo/internal/cluster/call"
+	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/host/machine"
@@ -96,12 +98,11 @@ type reportRequest = call.Request[string, why.Report]
 func (c *Past) collect(ctx context.Context, alias string, request reportRequest) []why.Node {
 	s := c.Names.InAllSites(alias)
 	nodes := c.nodes(s)
-	askNodes(ctx, nodes, func(ctx context.Context, n *why.Node) {
+	askNodes(ctx, c, nodes, func(ctx context.Context, n *why.Node) call.Reply[why.Report] {
 		if _, publishes := s.Candidate(n.Address); publishes {
-			c.ask(ctx, n, request, alias)
-		} else {
-			c.ask(ctx, n, pastRequest, alias)
+			return c.askReport(ctx, n, request, alias)
 		}
+		return c.askReport(ctx, n, pastRequest, alias)
 	})
 	return nodes
 }
@@ -121,42 +122,52 @@ func (c *Past) nodes(s roster.Service) []why.Node {
 			n.Missing = why.Gone
 		case h.Status == catalog.Removed:
 			n.Missing = why.Removed
-		case !h.IsAlive() && !c.Local.IsDeaf(h.Address):
+		case !h.IsAlive() && c.Gossip.Presence(h.Address) != gossip.Deaf:
 			n.Missing = why.Silent
 		}
 	}
 	return nodes
 }
 
-// askNodes calls ask for the nodes that are not missing, in their order.
-func askNodes(ctx context.Context, nodes []why.Node, ask func(context.Context, *why.Node)) {
+// askNodes is [call.Gather] for the nodes that are not missing. It marks those that send no value.
+func askNodes[Value any](
+	ctx context.Context, c *Past, nodes []why.Node, ask func(context.Context, *why.Node) call.Reply[Value],
+) []call.Reply[Value] {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
-	var wanted []*why.Node
-	for i := range nodes {
-		if nodes[i].Missing == 0 {
-			wanted = append(wanted, &nodes[i])
+	nodeOf := byAddress(nodes)
+	replies := call.Gather(ctx, answering(nodes), func(host netip.Addr) call.Reply[Value] {
+		reply := ask(ctx, nodeOf[host])
+		if !reply.OK() {
+			c.noteNoResponse(nodeOf[host], reply.Asked)
+		}
+		return reply
+	})
+	for _, reply := range replies {
+		if reply.Missing == call.NotAsked {
+			nodeOf[reply.Host].Missing = why.NotAsked
 		}
 	}
-	for _, n := range call.AskInTurns(ctx, wanted, func(n *why.Node) { ask(ctx, n) }) {
-		n.Missing = why.NotAsked
-	}
+	return replies
 }
 
-// ask gets the report of a node, with the times of our clock.
-func (c *Past) ask(ctx context.Context, n *why.Node, request reportRequest, alias string) {
-	begin := time.Now()
-	report, via, err := request.Reach(ctx, c.Peers, n.Address, alias)
-	n.Report = report
-	switch {
-	case err != nil, report.Now.IsZero():
-		c.noteNoResponse(n, begin)
-	default:
-		if via.IsValid() {
-			n.Via = c.Names.Label(via)
-		}
-		n.Correct(call.Ahead(n.Report.Now, begin))
+func byAddress(nodes []why.Node) map[netip.Addr]*why.Node {
+	all := map[netip.Addr]*why.Node{}
+	for i := range nodes {
+		all[nodes[i].Address] = &nodes[i]
 	}
+	return all
+}
+
+// askReport gives a node its report, with the times of our clock.
+func (c *Past) askReport(ctx context.Context, n *why.Node, request reportRequest, alias string) call.Reply[why.Report] {
+	reply := request.Reach(ctx, c.Peers, n.Address, alias)
+	n.Report = reply.Value
+	n.Correct(reply.ClockAhead)
+	if reply.OK() && reply.Via.IsValid() {
+		n.Via = c.Names.Label(reply.Via)
+	}
+	return reply
 }
 
 // noteNoResponse marks a node that has not answered a request of that time.

@@ -2,9 +2,9 @@ package survey
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -29,14 +29,6 @@ func (c *Survey) Databases(ctx context.Context) map[netip.Addr]map[string]*why.D
 	}
 	ctx, cancel := context.WithTimeout(ctx, databasesTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards all
-	call.AskInTurns(ctx, hosts, func(h netip.Addr) {
-		found, _, err := dbduty.DatabasesRequest.Reach(ctx, c.Peers, h, call.Nothing{})
-		if err == nil {
-			mu.Lock()
-			defer mu.Unlock()
-			all[h] = found
-		}
-	})
+	maps.Copy(all, dbduty.DatabasesRequest.AskAll(ctx, c.Peers, hosts, call.Nothing{}))
 	return all
 }

@@ -33,7 +33,7 @@ type measurement = call.Request[call.Nothing, doctor.Report]
 func (c *Survey) diagnose(ctx context.Context, request measurement) doctor.Diagnosis {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
-	told := maps.Clone(c.others.get(ctx, c))
+	told := maps.Clone(c.others.Get(ctx))
 	hosts := c.Local.present()
 	if !slices.ContainsFunc(hosts, func(h roster.Host) bool { return h.Own }) {
 		hosts = append(hosts, roster.HostOf(c.View(), c.View().Self(), nil))
@@ -41,10 +41,10 @@ func (c *Survey) diagnose(ctx context.Context, request measurement) doctor.Diagn
 	nodes, machines := c.measureAll(ctx, request, hosts)
 	for i := range nodes {
 		if n := &nodes[i]; !n.Silent { // a host with a broken network may take too long, and then its facts are those from before
-			told[n.Address] = justReceived(n.Facts)
+			told[n.Address] = call.JustReceived(n.Facts)
 		}
 	}
-	c.others.forget()
+	c.others.Expire()
 	cluster := c.cluster(told)
 	for i := range cluster.Hosts {
 		h := &cluster.Hosts[i]
@@ -78,48 +78,51 @@ func (c *Survey) measureAll(ctx context.Context, request measurement, hosts []ro
 	for i, h := range hosts {
 		nodes[i] = doctor.Node{Address: h.Address, Name: c.Names.Label(h.Address), Own: h.Own, Status: h.Status.String(), Since: h.Since}
 	}
-	forAll := func(ask func(i int, n *doctor.Node)) {
-		var asking sync.WaitGroup
-		for i := range nodes {
-			asking.Go(func() { ask(i, &nodes[i]) })
-		}
-		asking.Wait()
+	clocks := c.askClocks(ctx, hosts)
+	// A report tells which hosts were heard meanwhile, so all hosts begin at the same time, without turns.
+	found := make([]doctor.Machine, len(nodes))
+	var measuring sync.WaitGroup
+	for i, clock := range clocks {
+		measuring.Go(func() {
+			n := &nodes[i]
+			n.Ahead = clock.ClockAhead.Seconds()
+			if !clock.OK() {
+				n.Silent = true
+				found[i] = c.testMachine(ctx, n.Address)
+			} else if report, err := request.AskVia(ctx, c.Peers, clock.Via, n.Address, call.Nothing{}); err == nil {
+				n.Report = report
+			} else {
+				n.Silent = true
+			}
+		})
 	}
-	// First the clocks, which also shows how each host can be reached. A report tells which hosts were heard
-	// meanwhile, so all of them begin at the same time.
-	ways, clocks, found := make([]netip.Addr, len(nodes)), make([]time.Duration, len(nodes)), make([]doctor.Machine, len(nodes))
-	forAll(func(i int, n *doctor.Node) {
-		short, cancel := context.WithTimeout(ctx, call.Timeout)
-		defer cancel()
-		begin := time.Now()
-		now, via, err := clockRequest.Reach(short, c.Peers, n.Address, call.Nothing{})
-		n.Silent = err != nil
-		ways[i] = via
-		if err == nil {
-			clocks[i] = call.Ahead(now, begin)
-		}
-	})
-	var heard []*time.Duration
-	for i := range nodes {
-		if !nodes[i].Silent {
-			heard = append(heard, &clocks[i])
-		}
-	}
-	compareClocks(heard)
-	forAll(func(i int, n *doctor.Node) {
-		if n.Ahead = clocks[i].Seconds(); n.Silent {
-			found[i] = c.testMachine(ctx, n.Address)
-		} else if report, err := request.AskVia(ctx, c.Peers, ways[i], n.Address, call.Nothing{}); err == nil {
-			n.Report = report
-		} else {
-			n.Silent = true
-		}
-	})
+	measuring.Wait()
 	machines := map[netip.Addr]doctor.Machine{}
 	for i, n := range nodes {
 		machines[n.Address] = found[i]
 	}
 	return nodes, machines
+}
+
+// askClocks returns how each host can be reached, and how far its clock is ahead of most clocks.
+func (c *Survey) askClocks(ctx context.Context, hosts []roster.Host) []call.Reply[time.Time] {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	var addresses []netip.Addr
+	for _, h := range hosts {
+		addresses = append(addresses, h.Address)
+	}
+	clocks := call.Gather(ctx, addresses, func(host netip.Addr) call.Reply[time.Time] {
+		return clockRequest.Reach(ctx, c.Peers, host, call.Nothing{})
+	})
+	var heard []*time.Duration
+	for i := range clocks {
+		if clocks[i].OK() {
+			heard = append(heard, &clocks[i].ClockAhead)
+		}
+	}
+	compareClocks(heard)
+	return clocks
 }
 
 // testMachine finds out whether the machine of a silent host runs.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
@@ -141,9 +142,12 @@ func (c *Local) addFacts(r *doctor.Report) {
 func (c *Local) hearing() map[netip.Addr]bool {
 	all, v := map[netip.Addr]bool{}, c.View()
 	for m := range v.Members() {
-		life, hears := c.Gossip.Life(m.Owner), c.Gossip.Hears(m.Owner)
-		if m.Owner != v.Self() && (hears || m.Status == catalog.Dead || !life.Far && !life.Last.IsZero()) {
-			all[m.Owner] = hears
+		switch presence := c.Gossip.Presence(m.Owner); {
+		case m.Owner == v.Self():
+		case presence == gossip.Heard, presence == gossip.Deaf:
+			all[m.Owner] = true
+		case presence == gossip.Missed, m.Status == catalog.Dead:
+			all[m.Owner] = false
 		}
 	}
 	return all
@@ -215,7 +219,7 @@ func (c *Local) networkProblems() []problem.Problem {
 			all = append(all, problem.NoRoute.With(problem.PathFault{Peer: m.Owner, Port: port, Detail: noRoute}))
 		case !isWatched:
 		case time.Since(life.Since) < answersWithin: // it is just back, and has not heard this host yet
-		case c.IsDeaf(m.Owner) && (m.Status == catalog.Alive || m.Status == catalog.Dead):
+		case c.Gossip.Presence(m.Owner) == gossip.Deaf && (m.Status == catalog.Alive || m.Status == catalog.Dead):
 			all = append(all, problem.Deaf.With(problem.PathFault{Peer: m.Owner, Port: port}))
 		case m.Status == catalog.Alive && time.Since(life.Last) > unheardAfter:
 			all = append(all, problem.Unheard.With(problem.PathFault{Peer: m.Owner, Port: port}))

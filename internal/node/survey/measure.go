@@ -159,11 +159,9 @@ func (c *Local) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
 	if l.Received > 0 {
 		asking, cancel := context.WithTimeout(ctx, pingTimeout)
 		defer cancel()
-		begin := time.Now()
-		now, err := clockRequest.Ask(asking, c.Peers, to, call.Nothing{})
-		if responded = err == nil; responded {
-			l.Ahead = call.Ahead(now, begin).Seconds()
-		}
+		clock := clockRequest.Straight().Reach(asking, c.Peers, to, call.Nothing{})
+		responded = clock.OK()
+		l.Ahead = clock.ClockAhead.Seconds()
 	}
 	if !c.Simulated {
 		if err := machine.Connect(ctx, c.View().Self(), c.Gossip.At(to)); err != nil {

@@ -10,7 +10,7 @@ import (
 
 // isTooOld reports whether the host that has sent these facts runs a release before [problem.OldestPeer].
 func (c *Survey) isTooOld(a hostFacts) bool {
-	return !a.received.IsZero() && a.facts.Version != c.Local.Version() && isBefore(a.facts.Version, problem.OldestPeer)
+	return !a.Received.IsZero() && a.Value.Version != c.Local.Version() && isBefore(a.Value.Version, problem.OldestPeer)
 }
 
 // isBefore reports whether a version belongs to a release before the given one.
@@ -33,7 +33,7 @@ func releaseOf(version string) []int {
 // logTooOld names a host that has just turned out to be too old.
 func (c *Survey) logTooOld(host catalog.Owner, before, now hostFacts) {
 	if c.isTooOld(now) && !c.isTooOld(before) {
-		c.Log.Warn("a host runs a release before "+problem.OldestPeer+", which does not work together with this one", "peer", host, "version", now.facts.Version,
+		c.Log.Warn("a host runs a release before "+problem.OldestPeer+", which does not work together with this one", "peer", host, "version", now.Value.Version,
 			"problem", problem.EarlierRelease.Code)
 	}
 }

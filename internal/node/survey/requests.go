@@ -15,7 +15,7 @@ var (
 	// pingRequest tests the way to a host. Its string pads the packet, and must not be empty.
 	pingRequest = call.Declare[string, call.Nothing]("ping", call.Direct)
 	// clockRequest returns the time of the host.
-	clockRequest = call.Declare[call.Nothing, time.Time]("clock", call.Relayable)
+	clockRequest = call.Declare[call.Nothing, time.Time]("clock", call.Relayable).WithClock(func(now time.Time) time.Time { return now })
 	// measureRequest makes a host test its machine, its clouds, and the ways to all other hosts.
 	measureRequest = call.Declare[call.Nothing, doctor.Report]("measure", call.Relayable)
 	// surveyRequest is measureRequest without the clouds.

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/host/machine"
@@ -8,7 +9,7 @@ import (
 
 // routeProblem returns why the kernel has no working route to a host that is missed, or that misses this one; "": it has one.
 func (c *Local) routeProblem(m catalog.Member) string {
-	isMissed := !c.Gossip.Hears(m.Owner) || c.IsDeaf(m.Owner)
+	isMissed := c.Gossip.Presence(m.Owner) != gossip.Heard
 	if c.Simulated || !isMissed || m.Status != catalog.Alive && m.Status != catalog.Dead {
 		return ""
 	}
@@ -22,7 +23,7 @@ func (c *Local) routeProblem(m catalog.Member) string {
 // overlap returns which network takes the packets for a host that runs and misses them. An overlap can be intended, so it
 // says nothing about a host that is silent.
 func (c *Local) overlap(host catalog.Owner) string {
-	if !c.IsDeaf(host) {
+	if c.Gossip.Presence(host) != gossip.Deaf {
 		return ""
 	}
 	return machine.Overlap(c.View().Self(), host)

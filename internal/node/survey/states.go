@@ -123,12 +123,7 @@ func harmsClients(p problem.Problem) bool { return p.Clients != problem.Harmless
 func (c *Local) look(asked time.Time) journal.Look {
 	self := c.View().Self()
 	statics := c.checkedStatics()
-	contacts := roster.Contacts{}
-	for _, host := range c.Gossip.Overdue(silentAfterBeats) {
-		if roster.HostOf(c.View(), host, nil).IsAlive() {
-			contacts[host] = roster.Silent
-		}
-	}
+	contacts := c.contacts()
 	sight := availability.Sight{Services: c.ownServices(contacts), Local: c.localSubjects(statics)}
 	sight.ResolverOf = map[netip.Addr][]string{self: c.dnsAliases()}
 	sight.Occupied, sight.Outside, sight.InFlux = c.occupied(), c.Gossip.Excluded() != "", c.Gossip.IsInFlux()

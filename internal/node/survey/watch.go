@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"murakumo/internal/cluster/call"
 	"murakumo/internal/cluster/exclusive"
+	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
@@ -154,7 +156,7 @@ func (c *Local) writeFailed(folder string) {
 // isAboutDead reports whether a problem says that no packets come from a host which responds to no
 // other host either. It is dead then, and no packets get lost.
 func (c *Local) isAboutDead(ctx context.Context, p problem.Problem) bool {
-	return p.Code == problem.Unheard.Code && !c.Responds(ctx, p.Peers[0], factsTimeout)
+	return p.Code == problem.Unheard.Code && !c.Responds(ctx, p.Peers[0], call.RoundTimeout)
 }
 
 // voterProblems returns why no exclusive alias could move now. It asks the voters only if the holder of a lease has noticed something or
@@ -164,7 +166,7 @@ func (c *Local) voterProblems(ctx context.Context) []problem.Problem {
 		return nil
 	}
 	// The table misses a host about 10 s after its heartbeats have ended.
-	holds := func(h roster.Candidate) bool { return h.IsActive() && !c.MissesHeartbeats(h.Address) }
+	holds := func(h roster.Candidate) bool { return h.IsActive() && c.Gossip.Presence(h.Address) != gossip.Missed }
 	doubts := func(d config.Duty) bool { // voters without a leader still answer what they have stored
 		return d.Exclusive && (c.Leases.Token(d.Name) != 0 && !c.Leases.Arbiter.Works() || !slices.ContainsFunc(c.Names.Service(d.Name).Candidates, holds))
 	}

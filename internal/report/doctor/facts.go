@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"murakumo/internal/core/availability"
@@ -71,11 +70,14 @@ type Facts struct {
 	Lately sighting.Log `json:"lately,omitzero"`
 }
 
-// Hears reports whether the packets of a host arrive, although those to it do not.
-func (f Facts) Hears(deaf netip.Addr) bool {
-	return slices.ContainsFunc(f.Problems, func(p problem.Problem) bool {
-		return p.Code == problem.Deaf.Code && slices.Contains(p.Peers, deaf)
-	})
+// DeafHosts returns the hosts whose packets arrive, although those to them do not.
+func (f Facts) DeafHosts() (hosts []netip.Addr) {
+	for _, p := range f.Problems {
+		if p.Code == problem.Deaf.Code {
+			hosts = append(hosts, p.Peers...)
+		}
+	}
+	return hosts
 }
 
 // Hold is an order of an operator that is still in force on a host.
