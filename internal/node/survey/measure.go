@@ -64,8 +64,9 @@ func (c *Local) measure(ctx context.Context, since time.Time, further ...func(co
 	}
 	others := slices.DeleteFunc(c.present(), func(h roster.Host) bool { return h.Own })
 	r.Links = make([]doctor.Link, len(others))
+	inFull := c.measuredInFull(others)
 	for i, to := range others {
-		measuring.Go(func() { r.Links[i] = c.measureLink(ctx, to.Address) })
+		measuring.Go(func() { r.Links[i] = c.measureLink(ctx, to.Address, inFull[to.Address]) })
 	}
 	measuring.Wait()
 	// The others may have begun a little later.
@@ -152,17 +153,53 @@ func (c *Local) echoTo(host netip.Addr) echo {
 	}
 }
 
-func (c *Local) measureLink(ctx context.Context, to netip.Addr) doctor.Link {
-	l := measurePath(ctx, c.echoTo(to))
-	l.To = to
-	responded := false
-	if l.Received > 0 {
-		asking, cancel := context.WithTimeout(ctx, pingTimeout)
-		defer cancel()
-		clock := clockRequest.Straight().Reach(asking, c.Peers, to, call.Nothing{})
-		responded = clock.OK()
-		l.Ahead = clock.ClockAhead.Seconds()
+// neighbours is to how many hosts each host measures the path in full. A lossy NIC or a wrong clock
+// shows on any path of its host. A firewall can block any single path, and one packet shows that.
+const neighbours = 4
+
+// measuredInFull returns the next living hosts by address, as in a ring, and the hosts whose paths
+// had a fault: one packet cannot show that it is over. others is sorted.
+func (c *Local) measuredInFull(others []roster.Host) map[netip.Addr]bool {
+	living := slices.DeleteFunc(slices.Clone(others), func(h roster.Host) bool { return !h.IsAlive() })
+	next, _ := slices.BinarySearchFunc(living, c.View().Self(), func(h roster.Host, self netip.Addr) int { return h.Address.Compare(self) })
+	hosts := map[netip.Addr]bool{}
+	for i := range min(neighbours, len(living)) {
+		hosts[living[(next+i)%len(living)].Address] = true
 	}
+	for _, h := range others {
+		if !h.IsAlive() { // the table already shows a fault
+			hosts[h.Address] = true
+		}
+	}
+	for _, p := range c.measured.Problems() {
+		if p.Spread == problem.Path {
+			hosts[p.Peers[0]] = true
+		}
+	}
+	return hosts
+}
+
+// pingLink returns what packets show of the path to a host, and whether the host has responded at the end.
+// Unless inFull is set, it is content with one full packet that gets its response in time.
+func (c *Local) pingLink(ctx context.Context, to netip.Addr, inFull bool) (l doctor.Link, responded bool) {
+	if begin := time.Now(); !inFull && c.ping(ctx, to, fullPacket) {
+		return doctor.Link{Sent: 1, Received: 1, Seconds: time.Since(begin).Seconds(), Large: true}, true
+	}
+	l = measurePath(ctx, c.echoTo(to))
+	if l.Received == 0 {
+		return l, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	clock := clockRequest.Straight().Reach(ctx, c.Peers, to, call.Nothing{})
+	l.Ahead = clock.ClockAhead.Seconds()
+	return l, clock.OK()
+}
+
+// measureLink returns what UDP, TCP and the routes show of the path to a host.
+func (c *Local) measureLink(ctx context.Context, to netip.Addr, inFull bool) doctor.Link {
+	l, responded := c.pingLink(ctx, to, inFull)
+	l.To = to
 	if !c.Simulated {
 		if err := machine.Connect(ctx, c.View().Self(), c.Gossip.At(to)); err != nil {
 			l.TCP, l.TCPError = err.Error(), err
