@@ -18,6 +18,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -42,6 +43,9 @@ const (
 	repeatAfter = 250 * time.Millisecond
 	// keptFor is how long a result is kept for its caller.
 	keptFor = 10 * time.Second
+	// sweepEvery is the least time between two searches for older results. One for each request would take
+	// the square of their number.
+	sweepEvery = time.Second
 	// maxServed is how many requests are served at a time. Others are dropped, and repeated.
 	maxServed = 16
 	// headSize is the length of the kind and the number of a call.
@@ -185,6 +189,7 @@ func (c *Calls) Run(ctx context.Context) error {
 	defer serving.Wait()
 	var mu sync.Mutex // guards results
 	results := map[call]*result{}
+	var swept time.Time
 	for {
 		var r request
 		select {
@@ -193,10 +198,9 @@ func (c *Calls) Run(ctx context.Context) error {
 			return nil
 		}
 		mu.Lock()
-		for k, old := range results {
-			if old.parts != nil && time.Since(old.since) > keptFor {
-				delete(results, k)
-			}
+		if time.Since(swept) >= sweepEvery {
+			swept = time.Now()
+			maps.DeleteFunc(results, func(_ call, old *result) bool { return old.parts != nil && swept.Sub(old.since) > keptFor })
 		}
 		known := results[r.call]
 		if known == nil && serving.TryGo(func() error {
