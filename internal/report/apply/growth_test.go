@@ -27,9 +27,8 @@ import (
 
 // fleet is real agents in front of daemons that only answer. All hosts have the services of web.yml.
 type fleet struct {
-	status   control.Status
-	problems []doctor.Finding
-	agents   map[netip.Addr]*agent.Agent
+	status control.Status
+	agents map[netip.Addr]*agent.Agent
 	// gates counts the requests for which a daemon asks all other hosts anew.
 	gates atomic.Int32
 }
@@ -77,8 +76,6 @@ func (f *fleet) newAgent(t *testing.T, host control.HostStatus) *agent.Agent {
 		switch r.URL.Path {
 		case "/v1/status":
 			body = f.status
-		case "/v1/problems":
-			body = map[string]any{"problems": f.problems}
 		case "/v1/orders":
 			f.gates.Add(1)
 			body = map[string]any{"steps": []control.Step{{Alias: "shop-0", Text: "its check fails", Failed: true}}}
@@ -124,7 +121,7 @@ func (f *fleet) dial(ctx context.Context, host plan.Host) (Link, error) {
 }
 
 // plan is a dry run that changes all services.
-func (f *fleet) plan(t *testing.T) (*Session, plan.Plan) {
+func (f *fleet) plan(t *testing.T) plan.Plan {
 	s := &Session{Say: func(string) {}, Dial: f.dial}
 	if err := s.Open(t.Context()); err != nil {
 		t.Fatal(err)
@@ -134,44 +131,15 @@ func (f *fleet) plan(t *testing.T) (*Session, plan.Plan) {
 	if err != nil || p.Refusals != nil || len(p.Steps) != len(f.agents) {
 		t.Fatalf("%+v, %v", p, err)
 	}
-	return s, p
+	return p
 }
 
-// A gate asks all hosts. So one for each host would make a plan cost the square of the hosts.
-func TestPlanAsksFewGates(t *testing.T) {
+// A gate asks all hosts, so a plan runs it only once on each host. It names each host that is not ready.
+func TestPlanAsksOneGateOfEachHost(t *testing.T) {
 	const size = 10
-	for name, c := range map[string]struct {
-		spoil func(*fleet)
-		gates int
-	}{
-		"all is well":    {func(*fleet) {}, 0},
-		"a problem":      {func(f *fleet) { f.status.Hosts[7].Level = doctor.LevelInfo }, 1},
-		"an unwell host": {func(f *fleet) { f.status.Services[3].Hosts[7].Healthy = false }, 1},
-		"a listener":     {func(f *fleet) { f.problems = []doctor.Finding{{Arguments: map[string]string{"listener": "www"}}} }, size},
-	} {
-		t.Run(name, func(t *testing.T) {
-			f := newFleet(t, size)
-			c.spoil(f)
-			_, p := f.plan(t)
-			notes := strings.Join(p.Notes, "\n")
-			if gates := int(f.gates.Load()); gates != c.gates || strings.Contains(notes, "h7 is not ready now") != (c.gates > 0) {
-				t.Errorf("%d gates, want %d. The notes are:\n%s", gates, c.gates, notes)
-			}
-		})
-	}
-}
-
-// What a host lacks before the change excuses it later, also if the status has not shown that.
-func TestLacksOfWellHostAreStored(t *testing.T) {
-	f := newFleet(t, 3)
-	s, p := f.plan(t)
-	if err := s.begin(t.Context(), p); err != nil {
-		t.Fatal(err)
-	}
-	for host, a := range f.agents {
-		record, err := os.ReadFile(filepath.Join(config.Folder(a.Config), ".unfinished.json"))
-		if !strings.Contains(string(record), "its check fails") {
-			t.Errorf("%v stores %s, %v", host, record, err)
-		}
+	f := newFleet(t, size)
+	notes := strings.Join(f.plan(t).Notes, "\n")
+	if gates := f.gates.Load(); gates != size || !strings.Contains(notes, "h7 is not ready now") {
+		t.Errorf("%d gates, want %d. The notes are:\n%s", gates, size, notes)
 	}
 }

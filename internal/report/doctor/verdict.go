@@ -181,6 +181,3 @@ func (f Finding) IsOn(host netip.Addr) bool { return slices.Contains(f.hosts, ho
 
 // IsOfListener reports whether the finding is about a listener of the load balancer.
 func (f Finding) IsOfListener(name string) bool { return f.Arguments["listener"] == name }
-
-// IsOfAnyListener reports whether the finding is about some listener of the load balancer.
-func (f Finding) IsOfAnyListener() bool { return f.Arguments["listener"] != "" }

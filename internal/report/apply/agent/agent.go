@@ -16,7 +16,6 @@ import (
 	"murakumo/internal/host/systemd"
 	"murakumo/internal/report/apply/plan"
 	"murakumo/internal/report/control"
-	"murakumo/internal/report/doctor"
 )
 
 // Agent serves one operator.
@@ -143,33 +142,7 @@ func (a *Agent) describe(ctx context.Context) (*plan.Cluster, error) {
 		}
 		c.Listeners[listener.Name] = at
 	}
-	problems, err := a.Daemon.Problems(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c.Well = wellHosts(status, problems)
 	return c, nil
-}
-
-// wellHosts returns [plan.Cluster.Well].
-func wellHosts(status control.Status, problems []doctor.Finding) (well []netip.Addr) {
-	if slices.ContainsFunc(problems, doctor.Finding.IsOfAnyListener) { // it can be about a backend on any host
-		return nil
-	}
-	doubted := map[string]bool{}
-	for _, service := range status.Services {
-		for _, host := range service.Hosts {
-			if !host.Healthy || host.Database != nil { // a replica that catches up has no problem, and is not ready
-				doubted[host.Name] = true
-			}
-		}
-	}
-	for _, host := range status.Hosts {
-		if host.Level == doctor.LevelOK && !doubted[host.Name] {
-			well = append(well, host.Address)
-		}
-	}
-	return well
 }
 
 // define returns the file that has a service or a listener. In a change that is not settled, it returns the operator's

@@ -74,9 +74,6 @@ func (a *Agent) lock(ctx context.Context) error {
 	if err == nil && !reflect.DeepEqual(now, a.work.seen) {
 		err = errors.New("its files or its daemon have changed since the difference was made: repeat the command")
 	}
-	if err == nil && a.work.isLacksUnknown { // no host has changed yet
-		a.work.lacks, err = a.lacks(ctx, control.Ready)
-	}
 	if err != nil {
 		file.Close()
 		return err

@@ -34,8 +34,6 @@ type work struct {
 	touched  []string
 	restarts bool
 	lacks    []control.Step // of the host before the change
-	// isLacksUnknown reports that the trial has not asked for lacks, so the lock has to.
-	isLacksUnknown bool
 }
 
 // try tests files, and changes nothing.
@@ -55,15 +53,10 @@ func (a *Agent) try(ctx context.Context, q plan.Question) (*plan.Trial, error) {
 		t.Mistakes = strings.Split(err.Error(), "\n")
 		return t, nil
 	}
-	switch {
-	case s.Record != nil:
+	if s.Record != nil {
 		w.lacks = s.Record.Lacks
-	case q.Well:
-		w.isLacksUnknown = true
-	default:
-		if w.lacks, err = a.lacks(ctx, control.Ready); err != nil {
-			return nil, err
-		}
+	} else if w.lacks, err = a.lacks(ctx, control.Ready); err != nil {
+		return nil, err
 	}
 	for _, lack := range w.lacks {
 		if slices.Contains(w.touched, lack.Alias) {

@@ -26,8 +26,6 @@ type Cluster struct {
 	Listeners map[string]Placement `json:"listeners"`
 	// Own is what that host has.
 	Own Holdings `json:"own"`
-	// Well are the hosts of which it knows no reason why they should not be ready.
-	Well []netip.Addr `json:"well,omitempty"`
 }
 
 // Placement is where a service or a listener is.
@@ -63,9 +61,6 @@ type Question struct {
 	Peers [][]netip.Addr `json:"peers"`
 	// Settled makes the host ignore its unfinished change: see [Survey.isSettled].
 	Settled bool `json:"settled,omitempty"`
-	// Well reports that the host is in [Cluster.Well], so its trial need not find out what it lacks.
-	// For that, each host would ask all others.
-	Well bool `json:"well,omitempty"`
 }
 
 // Trial is the answer of a host: what the files would change there. It has no secrets.
