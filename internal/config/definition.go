@@ -193,6 +193,34 @@ func (c *Config) listenersOf(duty Duty) (all []Proxy) {
 	return all
 }
 
+// NeedsListener reports whether clients reach a listener at the virtual IPs of an alias, unless may-differ exempts listeners.
+func (c *Config) NeedsListener(duty Duty, name string) bool {
+	return !slices.Contains(c.MayDiffer[duty.Name], "proxy") && slices.ContainsFunc(c.listenersOf(duty), func(p Proxy) bool { return p.Name == name })
+}
+
+// LacksTestedListener reports whether another host has a listener at the port of the client check, and the own host has none.
+func (d *Duty) LacksTestedListener(own, other definition.Definition) bool {
+	return !slices.Contains(own.MayDiffer, "proxy") && d.hasTestedListener(other) && !d.hasTestedListener(own)
+}
+
+// hasTestedListener reports whether a definition has a listener at the only port that the client check tests.
+func (d *Duty) hasTestedListener(of definition.Definition) bool {
+	if d.ClientCheck == nil {
+		return false
+	}
+	tcp, udp := d.ClientCheck.Networks()
+	for name := range of.Settings {
+		_, part := name.Split()
+		listen, network, _ := strings.Cut(part, "/")
+		at, err := netip.ParseAddrPort(listen)
+		hasNetwork := network == "tcp" && tcp || network == "udp" && udp
+		if _, isTested := d.ClientCheckTarget(at.Port()); err == nil && hasNetwork && isTested {
+			return true
+		}
+	}
+	return false
+}
+
 // DescribeSetting returns the name of a setting for people, and its value on a host whose definition lacks it.
 // The alias is "" for the whole cluster.
 func DescribeSetting(alias string, name definition.Name) (title, def string) {

@@ -127,5 +127,9 @@ func (n *Node) dnsProblems() []problem.Problem {
 	} else if cfg := n.config(); cfg.SelfChecked() != "" && n.listens.Load() {
 		own = append(own, problem.ChecksOwnDNS.With(problem.CheckedPort{Service: cfg.SelfChecked(), Port: int(cfg.Port)}))
 	}
-	return slices.Concat(own, n.dns.Problems(), n.statics.Missed(n.View()), n.statics.MissedServices(n.Local.HasRecordFor))
+	own = append(own, n.dns.Problems()...)
+	for i, p := range own {
+		own[i].Fails = failedByResolver(n.config(), p)
+	}
+	return slices.Concat(own, n.statics.Missed(n.View()), n.statics.MissedServices(n.Local.HasRecordFor))
 }

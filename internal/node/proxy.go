@@ -11,6 +11,7 @@ import (
 
 	"murakumo/internal/config"
 	"murakumo/internal/core/problem"
+	"murakumo/internal/host/vip"
 	"murakumo/internal/lib/netio"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
@@ -109,8 +110,24 @@ func (n *Node) proxyProblems() (all []problem.Problem) {
 		}
 		all = append(all, p)
 	}
-	return append(all, lostAddresses(cfg, n.Proxies(), lacksAddress)...)
+	listeners := n.Proxies()
+	for i, p := range all {
+		all[i].Fails = failedByListener(cfg, p, backendsOf(listeners, p.Arguments["listener"]), isOnMachine)
+	}
+	return append(all, lostAddresses(cfg, listeners, lacksAddress)...)
 }
+
+// backendsOf returns the addresses of the backends of a listener.
+func backendsOf(listeners []control.Proxy, name string) (all []netip.Addr) {
+	if i := slices.IndexFunc(listeners, func(l control.Proxy) bool { return l.Name == name }); i >= 0 {
+		for _, b := range listeners[i].Backends {
+			all = append(all, b.Address.Addr())
+		}
+	}
+	return all
+}
+
+func isOnMachine(a netip.Addr) bool { return a.IsLoopback() || vip.IsLocal(a) }
 
 // awaitConnections waits until the connections of the closed listeners have ended. New clients still come, so that is a problem meanwhile.
 func (n *Node) awaitConnections(ended <-chan struct{}) {

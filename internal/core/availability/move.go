@@ -109,7 +109,7 @@ func (c ClientCheck) isCertain(tests []Test, t Tenure, now time.Time) bool {
 func moveTargets(s roster.Service, withDemoted bool) (targets []netip.Addr) {
 	standbys := s.Select(func(n roster.Candidate) bool {
 		wasLeft := n.Demoted == catalog.Unreached && n.Readiness == roster.Doubtful && n.Unready
-		return !n.Own && !n.Tried && n.Form == roster.Single && (n.Readiness == roster.Ready || wasLeft && withDemoted)
+		return !n.Own && !n.Tried && !n.FailsClients && n.Form == roster.Single && (n.Readiness == roster.Ready || wasLeft && withDemoted)
 	})
 	slices.SortFunc(standbys, func(a, b roster.Candidate) int { return cmp.Compare(a.Turn, b.Turn) })
 	for _, n := range standbys {

@@ -111,7 +111,7 @@ var kinds = []func(Record) Record{
 		return r.WithCandidate(Candidate{Single: true, Intends: true, Overrules: 1 << 40, Demoted: Unreached | Differs, Tried: true, Recovers: true, Definition: "abcdef vip=ghijkl"})
 	},
 	func(r Record) Record {
-		return r.WithSite("fra").WithCandidate(Candidate{Away: AfterAll, PerSite: true})
+		return r.WithSite("fra").WithCandidate(Candidate{Away: AfterAll, PerSite: true, FailsClients: true})
 	},
 	func(r Record) Record { r.Port = 81; return r.WithText("\x03a=b\x00") },
 	func(r Record) Record { r.Static, r.Checked = false, false; return r.WithTarget("www.example.") },

@@ -67,7 +67,7 @@ var (
 	})
 	// LeftUnreached is the problem of a host that goes last; see catalog.Unreached.
 	LeftUnreached = Define[Tests](Row{
-		Code: "left-unreached", Kind: KindService, Severity: Warning, Effect: Doubts, Journaled: true, Explains: []Code{FailedWhileActive.Code},
+		Code: "left-unreached", Kind: KindService, Severity: Warning, Effect: Doubts, Firsthand: true, Journaled: true, Explains: []Code{FailedWhileActive.Code},
 		Title: "{alias} has left {host}, because clients did not reach it there", Reason: "{detail}",
 		Remedy: "Nothing tests a standby from outside, so {host} goes last now. Look at its firewall, and at the address at which the service listens. " +
 			"When that is repaired, or was not the cause, run there: systemctl reload murakumo",

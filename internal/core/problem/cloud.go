@@ -14,7 +14,7 @@ const takeByHand = "If it is off or serves no clients, run on {host}: mrkmctl ru
 // What is wrong with a cloud.
 var (
 	CloudUnready = Define[CloudAddress](Row{
-		Code: "cloud-unready", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
+		Code: "cloud-unready", Kind: KindConfiguration, Severity: Warning, Effect: Doubts, Firsthand: true, Firm: true,
 		Title: "{host} could not take {address} of {alias} in the cloud", Reason: "{detail}",
 		Remedy: "Repair that; mrkmctl doctor tests it at once. Until then, any host that is ready goes first, and a move to this host is refused.",
 	})

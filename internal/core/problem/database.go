@@ -48,25 +48,25 @@ const (
 // Replicas.
 var (
 	Severed = Define[Refusal](Row{
-		Code: "severed", Kind: KindDatabase, Severity: Warning, Effect: Stops, Spread: Shared,
+		Code: "severed", Kind: KindDatabase, Severity: Warning, Effect: Stops, Firsthand: true, Spread: Shared,
 		Explains: []Code{Unfollowing.Code, Behind.Code, Unready.Code, OnlyCopy.Code, CatchingUp.Code},
 		Title:    "{host} cannot connect to the database of {alias} on {peers}", Reason: "{detail}",
 		Remedy:  "Check that the port of that server is open in the firewall of {peers} and on the way, or correct the setting that refuses replicas. " + clientsToo,
 		Besides: clientsToo,
 	})
 	Unfollowing = Define[Refusal](Row{
-		Code: "unfollowing", Kind: KindDatabase, Severity: Warning, Effect: Doubts, After: 15 * time.Second, Explains: []Code{Behind.Code, OnlyCopy.Code},
+		Code: "unfollowing", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Firsthand: true, After: 15 * time.Second, Explains: []Code{Behind.Code, OnlyCopy.Code},
 		Title: "the replica of {alias} on {host} follows no primary", Reason: "{detail}",
 		Remedy:  "Look into the log of the database server there. " + SeeWhy,
 		Besides: SeeWhy,
 	})
 	Behind = Define[AliasDetail](Row{
-		Code: "replica-behind", Kind: KindDatabase, Severity: Info, Effect: Doubts, Explains: []Code{OnlyCopy.Code},
+		Code: "replica-behind", Kind: KindDatabase, Severity: Info, Effect: Doubts, Firsthand: true, Explains: []Code{OnlyCopy.Code},
 		Title: "the replica of {alias} on {host} has not caught up", Reason: "{detail}",
 		Remedy: "It needs a primary that runs, and time to get everything from it. If that takes too long, the logs of both servers may say why. Until then, any host that is ready goes first.",
 	})
 	Unready = Define[AliasDetail](Row{
-		Code: "database-unready", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Explains: []Code{Unfollowing.Code},
+		Code: "database-unready", Kind: KindDatabase, Severity: Warning, Effect: Doubts, Firsthand: true, Firm: true, Explains: []Code{Unfollowing.Code},
 		Title: "the database of {alias} on {host} could probably not take over", Reason: "{detail}",
 		Remedy:  SeeServerLog + othersGoFirst,
 		Besides: othersGoFirst,

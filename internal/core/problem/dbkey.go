@@ -5,7 +5,7 @@ import "net/netip"
 // Problems with the key of a database.
 var (
 	KeyLacking = Define[KeyOf](Row{
-		Code: "lacks-database-key", Kind: KindDatabase, Severity: Warning, Effect: Stops,
+		Code: "lacks-database-key", Kind: KindDatabase, Severity: Warning, Effect: Stops, Firsthand: true,
 		Explains: []Code{CheckFails.Code, Unfollowing.Code, "no-data"}, // the last one is in package dbreport
 		Title:    "{host} lacks the key of {alias}", Reason: "it has no key in common with {peers}",
 		Remedy: "If it should be a data host, give it the key from there. Otherwise remove {alias} from its files. Then run on {host}: systemctl reload murakumo",

@@ -9,7 +9,7 @@ var (
 		Remedy: "End what keeps the unit from stopping, or reboot that host. Do not stop only its daemon: the next host would start beside the unit.",
 	})
 	DeviceOnStandby = Define[MountedDevice](Row{
-		Code: "device-on-standby", Kind: KindService, Severity: Critical, Effect: Stops,
+		Code: "device-on-standby", Kind: KindService, Severity: Critical, Effect: Stops, Firsthand: true,
 		Title: "{device} of {alias} is mounted at {place} on {host}, which is not active", Reason: "two mounts destroy a file system",
 		Remedy: "Unmount it there. If another host had it mounted, too, stop the service and check the file system.",
 	})

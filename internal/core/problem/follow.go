@@ -10,7 +10,7 @@ import (
 var (
 	// NotChosen is no fault. It carries the result of the check, which NoneChosen shows.
 	NotChosen = Define[AliasDetail](Row{
-		Code: "not-chosen", Kind: KindService, Severity: Quiet, Effect: Stops, Journaled: true, FromLastGood: true,
+		Code: "not-chosen", Kind: KindService, Severity: Quiet, Effect: Stops, Firsthand: true, Journaled: true, FromLastGood: true,
 		Title: "follow of {alias} does not pass on {host}", Reason: "{detail}",
 		Remedy: "That is right on a replica. To test it there: mrkmctl check {alias}",
 	})

@@ -24,12 +24,12 @@ var ofMissingHost = append([]Code{Severed.Code, BackendOut.Code, Unfollowing.Cod
 // Hosts whose daemon runs, and takes no part in the cluster.
 var (
 	Outside = Define[Detail](Row{
-		Code: "outside", Kind: KindOutside, Severity: Warning, Effect: Stops, Explains: ofOutside,
+		Code: "outside", Kind: KindOutside, Severity: Warning, Effect: Stops, Firsthand: true, Explains: ofOutside,
 		Title: "{host} is not in the cluster", Reason: "{detail}",
 		Remedy: "Then restart its daemon." + outsideUntil,
 	})
 	KeyRefused = Define[Detail](Row{
-		Code: "key-refused", Kind: KindOutside, Severity: Warning, Effect: Stops, Explains: ofOutside,
+		Code: "key-refused", Kind: KindOutside, Severity: Warning, Effect: Stops, Firsthand: true, Explains: ofOutside,
 		Title: "{host} is not in the cluster", Reason: "{detail}",
 		Remedy: "When the keys are the same, run there: systemctl reload murakumo." + outsideUntil,
 	})
@@ -49,12 +49,12 @@ var (
 		Remedy: "Set host there to {own}, then run there: systemctl restart murakumo." + outsideUntil,
 	})
 	AddressMissing = Define[Address](Row{
-		Code: "address-missing", Kind: KindOutside, Severity: Warning, Effect: Stops, Explains: ofOutside,
+		Code: "address-missing", Kind: KindOutside, Severity: Warning, Effect: Stops, Firsthand: true, Explains: ofOutside,
 		Title: "{host} takes over no service", Reason: "its address {address} is not on its machine",
 		Remedy: "Correct host in the file there, or the network of that machine: ip addr",
 	})
 	AddressConflict = Define[Conflict](Row{
-		Code: "address-conflict", Kind: KindContested, Severity: Warning, Effect: Stops, Explains: ofOutside,
+		Code: "address-conflict", Kind: KindContested, Severity: Warning, Effect: Doubts, Explains: ofOutside,
 		Title: "two machines have {address}, the address of {host}", Reason: "the other one has the MAC address {mac}",
 		Remedy: "Find that machine in the MAC table of the switch, and give it another address. " +
 			"Until then, ssh {address} may lead to it: log in to {host} at its console.",
@@ -133,7 +133,7 @@ var (
 		Remedy: "If it is new in voters, it waits for mrkmctl replace-voter OLD,NEW. Otherwise look at its daemon and the network to it. To see all voters: mrkmctl arbiter",
 	})
 	DataUnknown = Define[OfAlias](Row{
-		Code: "data-unknown", Kind: KindDatabase, Severity: Info, Effect: Stops, Spread: Shared, Explains: []Code{CheckFails.Code, OnlyCopy.Code}, Journaled: true,
+		Code: "data-unknown", Kind: KindDatabase, Severity: Info, Effect: Stops, Firsthand: true, Spread: Shared, Explains: []Code{CheckFails.Code, OnlyCopy.Code}, Journaled: true,
 		Title:  "the arbiter has not told {host} which data of {alias} count",
 		Remedy: "Start all voters. To see what they wait for: mrkmctl arbiter",
 	})

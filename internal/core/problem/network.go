@@ -22,7 +22,7 @@ const andRoutes = " If it is, look for a saturated link, and at the routes betwe
 // The rows.
 var (
 	LinkDown = Define[Link](Row{
-		Code: "cut-off", Kind: KindUnreachable, Severity: Warning, Effect: Stops,
+		Code: "cut-off", Kind: KindUnreachable, Severity: Warning, Effect: Stops, Firsthand: true,
 		Explains: append([]Code{NoUpstream.Code, NoNames.Code, QueriesFail.Code, DomainsFail.Code, DefaultRouteLost.Code, VIPMissing.Code, RouteMissing.Code, NoticesWait.Code, SecondaryDeaf.Code}, ofOutside...),
 		Title:    "{host}: {link}",
 		Remedy:   "Look there at the cable, its port on the switch, and the interface with its netmask: ip addr",

@@ -21,7 +21,10 @@ type Problem struct {
 	// Also are further aliases that have the same problem; see [Fold].
 	Also []string `json:"also,omitempty"`
 	// Only limits the effect of a problem without an alias to these aliases.
-	Only      []string          `json:"only,omitempty"`
+	Only []string `json:"only,omitempty"`
+	// Fails are the services whose clients would meet the problem if its host were active. That is a
+	// doubt only while another host of the service has no such problem.
+	Fails     []string          `json:"fails,omitempty"`
 	Peers     []netip.Addr      `json:"peers,omitempty"`
 	Since     time.Time         `json:"since,omitzero"` // zero: not known
 	Arguments map[string]string `json:"arguments,omitempty"`
@@ -90,6 +93,15 @@ func (p Problem) Harm() Harm {
 	}
 	row, _ := Lookup(p.Code)
 	return row.Clients
+}
+
+// EffectOn returns what the problem means for an alias on its host.
+func (p Problem) EffectOn(alias string) Effect {
+	isForAll := p.Alias == "" && p.Only == nil
+	if isForAll || p.Alias == alias || slices.Contains(p.Only, alias) {
+		return p.Effect
+	}
+	return 0
 }
 
 // CanExplain reports whether another problem can follow from this one, by its code, alias, listener

@@ -50,6 +50,11 @@ type Row struct {
 	// Reverse is the row that says the same of a path from its other end; "": there is none.
 	Reverse Code `json:"reverse,omitempty"`
 
+	// Firsthand reports that the failover finds the fault in each of its steps, so it needs no look at the problems.
+	// Any other problem with Doubts or Stops reaches it through package hindrance.
+	Firsthand bool `json:"-"`
+	// Firm is for doubts about the takeover itself. Not even a forced move waives them.
+	Firm bool `json:"-"`
 	// OtherSeverity is for the manual: the severity that the probe sets instead, and when.
 	OtherSeverity string `json:"-"`
 	// After is how long the fault has to last until it is a problem.
@@ -103,7 +108,7 @@ type Effect uint8
 
 // The effects, the weakest first. Their numbers travel between hosts.
 const (
-	Doubts      Effect = iota + 1 // a takeover by the host would probably fail, so other hosts go first
+	Doubts      Effect = iota + 1 // a takeover by the host, or its clients, would probably fail, so other hosts go first
 	Stops                         // the host cannot serve the alias
 	Blocks                        // no host takes over
 	StopsLeases                   // no host takes over an exclusive alias

@@ -63,7 +63,7 @@ var (
 // What keeps one host from serving an alias.
 var (
 	CheckFails = Define[AliasDetail](Row{
-		Code: "check-fails", Kind: KindService, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoServiceUnhealthy", FromLastGood: true,
+		Code: "check-fails", Kind: KindService, Severity: Info, Effect: Stops, Firsthand: true, Journaled: true, Alert: "MurakumoServiceUnhealthy", FromLastGood: true,
 		Explains: []Code{OnlyCopy.Code, Unfollowing.Code},
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",
@@ -83,12 +83,12 @@ var (
 		Remedy: "It serves reads again when it has caught up. Look there for a slow network or disk, a long query or a paused replay.",
 	})
 	HasPrimary = Define[OfAlias](Row{
-		Code: "has-primary", Kind: KindService, Severity: Quiet, Effect: Stops, Spread: Shared, Journaled: true,
+		Code: "has-primary", Kind: KindService, Severity: Quiet, Effect: Stops, Firsthand: true, Spread: Shared, Journaled: true,
 		Title:  "the check of {alias} expects a replica, and finds a primary on {host}",
 		Remedy: "One primary is right. Make sure that all other servers follow it.",
 	})
 	TakeoverFailed = Define[AliasDetail](Row{
-		Code: "takeover-failed", Kind: KindService, Severity: Warning, Effect: Doubts, Journaled: true, Alert: "MurakumoHookFailed",
+		Code: "takeover-failed", Kind: KindService, Severity: Warning, Effect: Doubts, Firsthand: true, Journaled: true, Alert: "MurakumoHookFailed",
 		Title: "{host} failed to take over {alias}", Reason: "{detail}",
 		Remedy: "Repair that, then run there: mrkmctl run-hook {alias}",
 	})
@@ -120,12 +120,12 @@ var (
 		Remedy: "Other hosts wait for it. Look there at what it waits for: systemctl status murakumo. It is killed after {limit}{sooner}.",
 	})
 	HeldBack = Define[OfAlias](Row{
-		Code: "held-back", Kind: KindFlapping, Severity: Warning, Effect: Stops, Journaled: true,
+		Code: "held-back", Kind: KindFlapping, Severity: Warning, Effect: Stops, Firsthand: true, Journaled: true,
 		Title: "{host} holds {alias} back for a while", Reason: "it has moved back and forth",
 		Remedy: "To fail over now: mrkmctl move {alias}",
 	})
 	NoActivate = Define[Hook](Row{
-		Code: "no-activate", Kind: KindConfiguration, Severity: Warning, Effect: Doubts,
+		Code: "no-activate", Kind: KindConfiguration, Severity: Warning, Effect: Doubts, Firm: true,
 		Title: "on-activate of {alias} cannot run on {host}", Reason: "{detail}",
 		Remedy: "Repair that program. Until then, any host that is ready goes first, and a move to this host is refused.",
 	})
@@ -145,7 +145,7 @@ var (
 		Remedy: "If EC2 refused it, correct the hook or the permissions of that host before it has to take over. With the key cloud, such a host goes last.",
 	})
 	NoLease = Define[OfAlias](Row{
-		Code: "no-lease", Kind: KindArbiter, Severity: Warning, Effect: Doubts, Journaled: true,
+		Code: "no-lease", Kind: KindArbiter, Severity: Warning, Effect: Doubts, Firsthand: true, Journaled: true,
 		Title:  "the arbiter does not let {host} become active for {alias}",
 		Remedy: "To see why, run there: mrkmctl arbiter",
 	})
@@ -176,18 +176,18 @@ var (
 			"This warning ends 5 minutes after their last packet.",
 	})
 	VIPOccupied = Define[AliasDetail](Row{
-		Code: "vip-occupied", Kind: KindContested, Severity: Warning, Effect: Stops, After: 5 * time.Second, Journaled: true,
+		Code: "vip-occupied", Kind: KindContested, Severity: Warning, Effect: Stops, Firsthand: true, After: 5 * time.Second, Journaled: true,
 		Title: "{host} cannot add the virtual IPs of {alias}", Reason: "{detail}",
 		Remedy: "If that machine runs murakumo, check the routes between the hosts, and that the gossip port is open, UDP and TCP. Otherwise stop what holds the address, " +
 			"such as keepalived. If no machine has it, the network answers for every address: write ignore-neighbours: true",
 	})
 	VIPIsHost = Define[VIPOf](Row{
-		Code: "vip-is-host", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Spread: Shared,
+		Code: "vip-is-host", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Firsthand: true, Spread: Shared,
 		Title:  "the vip of {alias} on {host}, {vip}, is the address of the host {owner}",
 		Remedy: "Correct vip in the file there, then run systemctl reload murakumo.",
 	})
 	VIPInUse = Define[VIPOf](Row{
-		Code: "vip-in-use", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Spread: Shared,
+		Code: "vip-in-use", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Firsthand: true, Spread: Shared,
 		Title:  "the vip of {alias} on {host}, {vip}, is in use for the service {owner}",
 		Remedy: "If these are two services, give {alias} an address of its own. If they are one, use one name for it on all hosts.",
 	})
@@ -213,7 +213,7 @@ var (
 		Title:    "{alias} on {host} is {why}", Remedy: "Unless you are restoring a backup, run there when the work on the servers is done: mrkmctl resume {alias}",
 	})
 	Deleted = Define[Deletion](Row{
-		Code: "deleted", Kind: KindHeld, Severity: Info, Effect: Stops, Journaled: true, Alert: "MurakumoForgotten",
+		Code: "deleted", Kind: KindHeld, Severity: Info, Effect: Stops, Firsthand: true, Journaled: true, Alert: "MurakumoForgotten",
 		Title:  "{alias} is in the configuration of {host}, but mrkmctl delete has removed it there",
 		Remedy: "Run there: mrkmctl add {record}. If it should stay away, remove it from the file, too.",
 	})

@@ -125,7 +125,7 @@ var (
 		Remedy: "For a mount in /etc/fstab, add the option noauto. Otherwise run there: systemctl disable {name}",
 	})
 	UnitMissing = Define[Unit](Row{
-		Code: "unit-missing", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Explains: []Code{UnitDown.Code},
+		Code: "unit-missing", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Firsthand: true, Explains: []Code{UnitDown.Code},
 		Title: "the unit {unit} of {alias} cannot start on {host}", Reason: "{detail}",
 		Remedy: "Install or repair it there, or correct its name in the file. " + seeUnit,
 	})
@@ -136,7 +136,7 @@ var (
 		NamesUnitLog: true,
 	})
 	StrayStays = Define[Unit](Row{
-		Code: "unit-stays-on-standby", Kind: KindService, Severity: Critical, Effect: Stops, Explains: []Code{UnitOnStandby.Code},
+		Code: "unit-stays-on-standby", Kind: KindService, Severity: Critical, Effect: Stops, Firsthand: true, Explains: []Code{UnitOnStandby.Code},
 		Title: "the unit {unit} of {alias} runs on {host}, which is not active, and does not stop", Reason: "{detail}",
 		Remedy: "No fence covers it. End what uses it there, or reset that host. " + seeUnit,
 	})
@@ -151,7 +151,7 @@ var (
 		Remedy: "Before another host becomes active, run there: murakumo gate --close {name}",
 	})
 	UnitsUnknown = Define[AliasDetail](Row{
-		Code: "units-unknown", Kind: KindService, Severity: Warning, Effect: Doubts, After: 5 * time.Second,
+		Code: "units-unknown", Kind: KindService, Severity: Warning, Effect: Doubts, Firm: true, After: 5 * time.Second,
 		Title: "{host} cannot ask systemd about the units of {alias}", Reason: "{detail}",
 		Remedy: "Until it can, nobody knows whether they run, and they can be neither started nor stopped there. Look there: systemctl is-system-running",
 	})
@@ -160,7 +160,7 @@ var (
 // The fence.
 var (
 	NoWatchdog = Define[AliasDetail](Row{
-		Code: "no-watchdog", Kind: KindConfiguration, Severity: Warning, Effect: Stops,
+		Code: "no-watchdog", Kind: KindConfiguration, Severity: Warning, Effect: Stops, Firsthand: true,
 		Title: "{host} has no watchdog for the fence of {alias}", Reason: "{detail}",
 		Remedy: "This host does not take over without one. Load the driver of its watchdog, or softdog, without nowayout. No other program may use it.",
 	})

@@ -130,17 +130,9 @@ func (s Service) successors(some []Candidate) []Candidate {
 		return isBusy || c.Readiness < Doubtful
 	})
 	slices.SortStableFunc(all, func(a, b Candidate) int {
-		return cmp.Or(cmp.Compare(b.claimed(), a.claimed()), cmp.Compare(a.Turn, b.Turn))
+		return cmp.Or(cmp.Compare(b.Readiness, a.Readiness), cmp.Compare(a.Turn, b.Turn))
 	})
 	return all
-}
-
-// claimed returns the readiness by which a failover orders the hosts.
-func (c Candidate) claimed() Readiness {
-	if c.KeepsTurn && c.Readiness == Doubtful {
-		return Ready
-	}
-	return c.Readiness
 }
 
 // replicas returns the hosts that are left, without the one that would be the primary.

@@ -56,9 +56,6 @@ type Candidate struct {
 	// ServesNobody reports that a fault keeps all clients from the host, although the table may call
 	// it healthy. Package doctor sets it.
 	ServesNobody bool
-	// KeepsTurn reports that the host is Doubtful for a reason that failovers ignore, so no other host
-	// goes first. Package doctor sets it.
-	KeepsTurn bool
 }
 
 // Form is how the file of a host describes an alias.

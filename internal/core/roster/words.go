@@ -92,7 +92,7 @@ func (o Outlook) Text() string {
 	case o.Outcome == Waits:
 		return "would wait for " + o.awaited() + ", which may have transactions that the other replicas lack"
 	case o.Outcome == Attempt:
-		if next.KeepsTurn || len(o.Successors) > 1 { // it need not be the only one
+		if len(o.Successors) > 1 {
 			return turn + ", which is not ready"
 		}
 		return "would have only " + next.Label() + ", which is not ready"

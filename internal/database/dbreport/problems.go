@@ -18,6 +18,7 @@ import (
 func Define[A any](r problem.Row) problem.Typed[A] {
 	r.Kind = problem.KindDatabase
 	r.NoticedLate = r.NoticedLate || r.Clients != problem.Harmless && !r.FromLastGood
+	r.Firsthand = r.Firsthand || r.Effect == problem.Stops // the rules decide on the health of a server
 	return problem.Define[A](r)
 }
 
@@ -179,7 +180,7 @@ var (
 // Problems of a server in any role.
 var (
 	Lagging = Define[Delay](problem.Row{
-		Code: "replica-late", Severity: problem.Info, Effect: problem.Doubts,
+		Code: "replica-late", Severity: problem.Info, Effect: problem.Doubts, Firsthand: true,
 		Title: "the replica of {alias} on {host} is late", Reason: "it is at least {seconds} s behind the primary",
 		Remedy: "Look for a slow network or disk, a long query, a large transaction or a paused replay there. " + othersFirst,
 	})

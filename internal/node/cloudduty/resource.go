@@ -270,13 +270,21 @@ func (rs *Resources) isDelivered() bool {
 	return !slices.ContainsFunc(rs.all, func(r *resource) bool { return r.isCloud() && !r.state.IsDelivered() })
 }
 
-// Doubts reports whether a take would fail on this standby, and whether the cloud cannot be asked.
-func (rs *Resources) Doubts() (unready, blind bool) {
+// Hindrances returns why a take would fail on this standby.
+func (rs *Resources) Hindrances() (all []problem.Problem) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	for _, r := range rs.all {
-		unready = unready || r.state.Unready != "" && !r.state.Active
-		blind = blind || r.state.Blind.Count > 0
+		if r.state.Unready != "" && !r.state.Active {
+			all = append(all, problem.CloudUnready.With(problem.CloudAddress{Alias: rs.name, Address: r.address, Detail: r.state.Unready}))
+		}
 	}
-	return unready, blind
+	return all
+}
+
+// IsBlind reports whether the cloud cannot be asked.
+func (rs *Resources) IsBlind() bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return slices.ContainsFunc(rs.all, func(r *resource) bool { return r.state.Blind.Count > 0 })
 }

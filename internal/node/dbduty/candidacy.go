@@ -12,6 +12,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/database/rules"
 )
 
@@ -23,7 +24,6 @@ import (
 func (db *Database) DescribeCandidate(at *failover.Situation) (obstacle string, isReserved bool) {
 	s, cfg := db.runner.State(), db.runner.Config
 	candidacy, pauseReason := dbFacts{db.dbBase}.candidacy()
-	at.Unready = db.examiner.unready() != ""
 	at.Unfit = s.WantsReplacement()
 	at.LagRank = s.LagRank()
 	if s.MustRelease(cfg, candidacy) {
@@ -43,6 +43,18 @@ func (db *Database) DescribeCandidate(at *failover.Situation) (obstacle string, 
 		return "other hosts have newer data and go first", false
 	}
 	return "", false
+}
+
+// Hindrances returns why a takeover by this replica, or its clients, would probably fail.
+func (db *Database) Hindrances() []problem.Problem {
+	why := db.examiner.unready()
+	if why == "" {
+		return nil
+	}
+	p := problem.Unready.With(problem.AliasDetail{Alias: db.name, Detail: why})
+	// If only clients would fail, the operator may know better.
+	p.Firm = db.runner.State().Unready(db.runner.Config) != "" || db.examiner.comparer.objections().closed != ""
+	return []problem.Problem{p}
 }
 
 // AwaitedData returns the host for whose data a takeover waits; zero: it waits for none.

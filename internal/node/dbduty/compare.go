@@ -25,8 +25,7 @@ const compareTimeout = 2 * time.Second
 // comparer keeps what speaks against this host as the primary.
 type comparer struct {
 	*dbBase
-	found       atomic.Pointer[objections]
-	waivedUntil atomic.Pointer[time.Time] // see Database.Waive
+	found atomic.Pointer[objections]
 
 	mu    sync.Mutex // guards the fields below
 	begun time.Time  // when the last comparison began
@@ -48,9 +47,6 @@ func (c *comparer) objections() objections { return *cmp.Or(c.found.Load(), &obj
 // objection returns why other hosts should go first, or "".
 func (c *comparer) objection() string {
 	found := c.objections()
-	if until := c.waivedUntil.Load(); until != nil && time.Now().Before(*until) {
-		return found.closed
-	}
 	return cmp.Or(found.fails, found.closed)
 }
 
@@ -144,13 +140,6 @@ func refusedByAll(self netip.Addr, others []dbreport.Examination) (reason string
 		reason = "no other host could follow it: " + why
 	}
 	return reason
-}
-
-// Waive lets this host count as ready for a time although it would fail clients, because an operator
-// wants to move the primary here. A time of 0 ends that.
-func (db *Database) Waive(lasts time.Duration) {
-	db.examiner.comparer.waivedUntil.Store(new(time.Now().Add(lasts)))
-	db.driver.Wake()
 }
 
 // Comparison is the reply to [CompareRequest].

@@ -73,7 +73,7 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		case isPrimary:
 			control.Tell(ctx, control.Step{Alias: o.Alias, Text: "moves the primary from " + m.Name})
 			var move []control.Step
-			move, err = c.Moves.Move(ctx, control.Order{Alias: o.Alias}, user, begin, nil)
+			move, err = c.Moves.Move(ctx, control.Order{Alias: o.Alias}, user, begin)
 			if steps, moved = append(steps, move...), true; slices.ContainsFunc(move, func(s control.Step) bool { return s.Failed }) {
 				return steps, nil
 			}

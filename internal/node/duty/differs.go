@@ -5,6 +5,7 @@ import (
 
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/definition"
+	"murakumo/internal/core/problem"
 	"murakumo/internal/node/publish"
 )
 
@@ -15,26 +16,34 @@ func Differences(v *catalog.View, alias string, one, other catalog.Owner) []defi
 	return publish.Definition(v, alias, one).Differences(publish.Definition(v, alias, other))
 }
 
-// differsFromActive reports whether this host differs from the active one. During a takeover, that is the last active one.
-func (x *Duty) differsFromActive(v *catalog.View) bool {
+// differences returns the hindrances that a comparison with the file of the active host shows. Package doctor
+// reports them, because it knows the values of all hosts.
+func (x *Duty) differences() (all []problem.Problem) {
+	view := x.Catalog.View()
+	ownText, activeText := publish.DefinitionText(view, x.name, x.Self), x.definitionOfActive(view)
+	if activeText == "" || activeText == ownText {
+		return nil
+	}
+	own, active := definition.Parse(ownText), definition.Parse(activeText)
+	if len(own.Differences(active)) > 0 {
+		all = append(all, problem.DutyDiffers.With(problem.Difference{Alias: x.name}))
+	}
+	if x.cfg.Load().LacksTestedListener(own, active) {
+		lack := problem.ListenerLacking.With(problem.LackedListener{Alias: x.name})
+		lack.Fails = []string{x.name}
+		all = append(all, lack)
+	}
+	return all
+}
+
+// definitionOfActive returns the definition of the other host that is active, or "". During a takeover, that is the last active one.
+func (x *Duty) definitionOfActive(v *catalog.View) string {
 	hasDuty := func(e catalog.Entry) bool { return e.Duty == catalog.DutyActive }
 	if slices.ContainsFunc(v.Rivals(x.name).Of(x.Self), hasDuty) || x.cfg.Load().Follows {
 		x.activeDefinition.Store("")
 	} else if active, found := v.Rivals(x.name).ActiveNode(); found {
 		x.activeDefinition.Store(publish.DefinitionText(v, x.name, active))
 	}
-	theirs, _ := x.activeDefinition.Load().(string)
-	own := publish.DefinitionText(v, x.name, x.Self)
-	return theirs != "" && theirs != own && len(definition.Parse(own).Differences(definition.Parse(theirs))) > 0
-}
-
-// hasReadyRival reports whether another standby is ready, and does not go last. Only then is a host that differs unready.
-// While files change host by host, all standbys differ, and the active host still has to be drained.
-func (x *Duty) hasReadyRival(v *catalog.View) bool {
-	return slices.ContainsFunc(v.Rivals(x.name).Entries(), func(e catalog.Entry) bool {
-		c := e.Candidate()
-		member, _ := v.Member(e.Owner)
-		isStandby := e.Owner != x.Self && member.Status == catalog.Alive && e.Duty != catalog.DutyActive
-		return isStandby && c.Healthy && !c.Failed && !c.Reserved && !e.Drained && c.Demoted == 0
-	})
+	text, _ := x.activeDefinition.Load().(string)
+	return text
 }

@@ -34,6 +34,8 @@ type Database interface {
 	// DescribeCandidate adds the database to the situation. It returns why this host may not take
 	// over, or "". isReserved reports that the file lets only an operator choose this host.
 	DescribeCandidate(at *failover.Situation) (obstacle string, isReserved bool)
+	// Hindrances returns why a takeover by this replica, or its clients, would probably fail.
+	Hindrances() []problem.Problem
 	// AwaitedData returns the host for whose data a takeover waits; zero: it waits for none.
 	AwaitedData() cause.Cause
 	Describe() *why.Database
@@ -62,8 +64,8 @@ type Units interface {
 	KeepsLease() bool
 	// Fence returns how much longer than the lease other hosts have to wait for this host.
 	Fence() time.Duration
-	// Obstacle returns why this host cannot start the units, or "".
-	Obstacle() string
+	// Hindrances returns why this host cannot start the units.
+	Hindrances() []problem.Problem
 	// Pause returns the order because of which the units are left alone.
 	Pause() (_ state.Hold, paused bool)
 
@@ -83,8 +85,10 @@ type Resources interface {
 	Follow(cloud.Situation) time.Time
 	// Claim makes the cloud move the addresses here. With activation, the journal waits for that.
 	Claim(activation bool)
-	// Doubts reports whether a move to this standby would fail, and whether the cloud cannot be asked.
-	Doubts() (unready, blind bool)
+	// Hindrances returns why the cloud would not move the addresses to this standby.
+	Hindrances() []problem.Problem
+	// IsBlind reports whether the cloud cannot be asked.
+	IsBlind() bool
 	Problems() []problem.Problem
 }
 

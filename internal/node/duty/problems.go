@@ -76,8 +76,8 @@ func (x *Duty) network() network {
 }
 
 func (x *Duty) problems() []problem.Problem {
-	if hosts := x.KeyHolders(x.name); hosts != nil { // it does not see the data hosts, so it would draw wrong conclusions
-		return []problem.Problem{problem.KeyLacking.With(problem.KeyOf{Alias: x.name, Peers: hosts})}
+	if lacksKey := x.keyProblems(); lacksKey != nil { // it does not see the data hosts, so it would draw wrong conclusions
+		return lacksKey
 	}
 	all, cfg, view := x.raised.Problems(), x.cfg.Load(), x.Catalog.View()
 	all = append(all, x.resources.Problems()...)
@@ -89,12 +89,7 @@ func (x *Duty) problems() []problem.Problem {
 		wait := lease.FencedWait(x.Leases.Length, x.Leases.Fence(x.name, 0))
 		all = append(all, problem.AwaitsWatchdog.With(problem.Fenced{Alias: x.name, Peer: awaits.Node, Wait: wait}))
 	}
-	if e, is := x.hostWithVIP(); is {
-		all = append(all, problem.VIPIsHost.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: e.Name}))
-	}
-	if e, is := x.otherAliasWithVIP(); is {
-		all = append(all, problem.VIPInUse.With(problem.VIPOf{Alias: x.name, VIP: e.Addr, Owner: serviceOf(e)}))
-	}
+	all = append(all, x.addressProblems()...)
 	health, duty, _ := x.Records.Service(x.name)
 	if why := x.network().family; why != "" && duty != catalog.DutyActive { // on the active host, the address is missing
 		all = append(all, problem.FamilyLacking.With(problem.AliasDetail{Alias: x.name, Detail: why}))
@@ -203,18 +198,4 @@ func (r *round) noteHook(result hook.Result) {
 		row = problem.RoundActivateFailed
 	}
 	r.raised.Replace([]problem.Problem{row.With(problem.AliasDetail{Alias: result.Hook.Name, Detail: result.Err.Error()})})
-}
-
-// SetUnready takes the problems of this machine. Where a takeover would probably fail because of
-// one, other hosts go first.
-func (d *Duties) SetUnready(all []problem.Problem) {
-	doubted := map[string]bool{}
-	for _, p := range all {
-		doubted[p.Alias] = doubted[p.Alias] || p.Effect == problem.Doubts
-	}
-	for name, x := range d.single.List() {
-		if x.unready.Swap(doubted[name]) != doubted[name] {
-			x.driver.Wake()
-		}
-	}
 }

@@ -8,20 +8,20 @@ import (
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
+	"murakumo/internal/core/hindrance"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/report/journal"
 )
 
 // This file remembers that a service has left this host, because clients did not reach it. The state file has that, so a restart keeps it.
 
-// describeDemotion sets why this host goes last, and until when it counts as tried.
-func (x *Duty) describeDemotion(at *failover.Situation) {
+// triedUntil returns when [catalog.Candidate.Tried] ends.
+func (x *Duty) triedUntil() time.Time {
 	left := x.State.Unreached(x.name)
-	x.demotion.set(catalog.Unreached, left.GoesLast)
-	at.Demoted = x.demotion.inForce()
-	if time.Until(left.At) < availability.RoundLasts { // otherwise the clock was set back
-		at.TriedUntil = left.At.Add(availability.RoundLasts)
+	if time.Until(left.At) >= availability.RoundLasts { // the clock was set back
+		return time.Time{}
 	}
+	return left.At.Add(availability.RoundLasts)
 }
 
 // noteUnreached takes a change of the duty.
@@ -30,7 +30,7 @@ func (x *Duty) noteUnreached(t failover.Transition, why cause.Cause) {
 	case why.Is(cause.Unreached):
 		x.State.NoteUnreached(x.name, state.Unreached{At: time.Now(), Error: why.Detail, GoesLast: true})
 		x.driver.Wake()
-	case t.Status == catalog.DutyActive.String() && x.demotion.inForce()&catalog.Unreached == 0: // a move has waived it
+	case t.Status == catalog.DutyActive.String() && x.waiver.inForce() != hindrance.NoWaiver: // a move has led here
 		x.endUnreached()
 	}
 }
@@ -75,7 +75,7 @@ func (d *Duties) NoteRoundOver(alias string) {
 
 func (x *Duty) unreachedProblems() []problem.Problem {
 	left := x.State.Unreached(x.name)
-	if !left.GoesLast || x.demotion.inForce()&catalog.Unreached == 0 {
+	if !left.GoesLast || x.waiver.inForce() != hindrance.NoWaiver {
 		return nil
 	}
 	return []problem.Problem{problem.LeftUnreached.With(problem.Tests{Alias: x.name, Detail: left.Error, Since: left.At})}

@@ -112,8 +112,12 @@ func loopbackPorts(cfg *config.Config) (all []checkedPort) {
 // loopbackOnly returns the problem of a port. If a client check tests the service, only that says what clients get.
 func loopbackOnly(cfg *config.Config, c checkedPort, at netip.Addr, since time.Time) problem.Problem {
 	p := problem.LoopbackOnly.With(problem.LocalPort{Alias: c.alias, Port: c.port, Address: at, Since: since})
-	if d := cfg.Duty(c.alias); d == nil || d.ClientCheck == nil {
+	d := cfg.Duty(c.alias)
+	if d == nil || d.ClientCheck == nil {
 		p.Clients = problem.SomeClients
+	}
+	if d != nil {
+		p.Fails = []string{d.Name}
 	}
 	return p
 }

@@ -93,7 +93,6 @@ func (c *Drains) drainNode(ctx context.Context, o control.Order, user, details s
 	h := state.Hold{Kind: cause.DrainOrder, Until: endAfter(o.Seconds), Why: "drained by " + user + details, ForTest: o.Action == control.TestFence}
 	var steps []control.Step
 	moving := map[int]string{} // the steps that have to be confirmed
-	findUnfit := c.Moves.unfitFinder(ctx)
 	for _, name := range names {
 		if err := c.Holds.RefusePaused(name); err != nil {
 			return nil, err
@@ -102,15 +101,13 @@ func (c *Drains) drainNode(ctx context.Context, o control.Order, user, details s
 			steps = append(steps, control.Step{Alias: name, Text: fmt.Sprintf(format, args...)})
 		}
 		var found comparisons
-		var unfit unfitHosts
 		if me, _ := c.Names.Service(name).Candidate(c.View().Self()); me.HasDuty() {
-			found, unfit = c.Moves.recheck(ctx, name), findUnfit(name)
+			found = c.Moves.recheck(ctx, name)
 		}
 		s := c.Names.Service(name)
 		me, _ := s.Candidate(c.View().Self())
 		served := slices.ContainsFunc(s.Candidates, func(n roster.Candidate) bool { return !n.Own && n.IsActive() })
-		next, skips := unfit.standby(s)
-		hasNext := next.Address.IsValid()
+		next, hasNext := s.Standby()
 		switch single := me.Form == roster.Single; {
 		case !single && !served && (!hasNext || next.Own):
 			say("stays as it is: no other host serves it")
@@ -128,16 +125,12 @@ func (c *Drains) drainNode(ctx context.Context, o control.Order, user, details s
 			if failing := c.Moves.failing(name, found); failing != "" {
 				say("%s. Correct that, or run: mrkmctl move %s HOST --force", failing, shell.Word(name))
 			}
-		case unfit[next.Address] != "" && o.Alias != "": // a host can always be drained as a whole
-			return nil, refuseUnfit(name, next.Label(), unfit[next.Address])
 		case o.DryRun:
-			to, waits := c.Moves.preview(ctx, s, me.Address, next.Address, skips)
+			to, waits := c.Moves.preview(ctx, s, me.Address, next.Address, false)
 			say("moves to %s%s", c.Names.Label(to), waits)
-			steps = append(steps, unfit.warning(name, to)...)
 		default:
 			moving[len(steps)] = name
 			say("moves to %s", next.Label())
-			steps = append(steps, unfit.warning(name, next.Address)...)
 		}
 	}
 	if o.DryRun {
@@ -149,17 +142,14 @@ func (c *Drains) drainNode(ctx context.Context, o control.Order, user, details s
 		}
 	}
 	for _, name := range moving {
-		s, self, unfit := c.Names.Service(name), c.View().Self(), findUnfit(name)
-		next, skips := unfit.standby(s)
-		to, err := c.Moves.prepare(ctx, s, self, next.Address, preparation{only: skips, limit: prepareTime})
+		s, self := c.Names.Service(name), c.View().Self()
+		next, _ := s.Standby()
+		to, err := c.Moves.prepare(ctx, s, self, next.Address, preparation{limit: prepareTime})
 		if err != nil {
 			return nil, fmt.Errorf("nothing was drained: %w", err)
 		}
-		if skips || to != next.Address { // an unfit host or a later replica would go first
+		if to != next.Address { // a later replica would go first
 			others := bystanders(s, self, to)
-			if skips { // the fit ones stay free, in case that takeover fails
-				others = slices.DeleteFunc(others, func(h roster.Host) bool { return unfit[h.Address] == "" })
-			}
 			defer c.Moves.endMove(ctx, s, to, others)
 			_ = c.Holds.SendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
 		}

@@ -43,28 +43,27 @@ type Moves struct {
 	Holds          *Holds
 }
 
-// Move moves a duty to another node. All others are held back meanwhile. It avoids the unfit hosts.
-func (c *Moves) Move(ctx context.Context, o control.Order, user string, begin time.Time, unfit unfitHosts) ([]control.Step, error) {
-	return c.moveFor(ctx, o, user, begin, unfit, nil)
+// Move moves a duty to another node. All others are held back meanwhile.
+func (c *Moves) Move(ctx context.Context, o control.Order, user string, begin time.Time) ([]control.Step, error) {
+	return c.moveFor(ctx, o, user, begin, nil)
 }
 
 // moveFor is Move for an operator if own is nil, or else for the daemon.
-func (c *Moves) moveFor(ctx context.Context, o control.Order, user string, begin time.Time, unfit unfitHosts, own *ownMove) ([]control.Step, error) {
+func (c *Moves) moveFor(ctx context.Context, o control.Order, user string, begin time.Time, own *ownMove) ([]control.Step, error) {
 	if err := c.Holds.RefusePaused(o.Alias); err != nil {
 		return nil, err
 	}
 	limit := cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime)
 	named, err := c.Names.Member(o.To)
+	waiver := &waiver{moves: c, alias: o.Alias, user: user, target: named, lasts: limit + moveTime}
+	defer waiver.end(ctx)
 	if err == nil && !o.DryRun {
-		defer c.admitRemote(ctx, c.Names.Service(o.Alias), named, limit+moveTime)()
+		waiver.admitRemote(ctx)
 	}
 	found := c.recheck(ctx, o.Alias)
 	s := c.Names.ServiceAt(o.Alias, named)
 	if o.DryRun {
 		s = c.asIfAdmitted(ctx, s, o.To)
-	}
-	if next, skips := unfit.standby(s); skips && o.To == "" {
-		o.To = next.Address.String()
 	}
 	from, target, err := c.moveEnds(ctx, s, o.To, found, o.Force)
 	switch {
@@ -72,8 +71,6 @@ func (c *Moves) moveFor(ctx context.Context, o control.Order, user string, begin
 		return nil, err
 	case target == from.Address:
 		return []control.Step{{Alias: o.Alias, Text: "is active on " + from.Label() + " already"}}, nil
-	case unfit[target] != "" && !o.Force:
-		return nil, refuseUnfit(o.Alias, c.Names.Label(target), unfit[target])
 	}
 	if err := c.refuseWithoutQuorum(ctx, s, from); err != nil {
 		return nil, err
@@ -85,8 +82,9 @@ func (c *Moves) moveFor(ctx context.Context, o control.Order, user string, begin
 	var warnings []control.Step
 	if fails := found[target].Fails; fails != "" {
 		warnings = append(warnings, control.Step{Alias: o.Alias, Text: c.Names.Label(target) + " FAILS CLIENTS as the primary: " + fails})
+	} else if n, _ := s.Candidate(target); n.Unready && n.Demoted == 0 {
+		warnings = append(warnings, control.Step{Alias: o.Alias, Text: "CLIENTS MAY FAIL there: " + c.hindrance(ctx, o.Alias, n)})
 	}
-	warnings = append(warnings, unfit.warning(o.Alias, target)...)
 	if n, _ := s.Candidate(target); o.DryRun && (warnings != nil || n.Demoted != 0 || n.Remote) { // a preview knows only hosts that are ready
 		return append([]control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s", from.Label(), c.Names.Label(target))}}, warnings...), nil
 	} else if o.DryRun {
@@ -96,13 +94,9 @@ func (c *Moves) moveFor(ctx context.Context, o control.Order, user string, begin
 	if loss := c.loss(ctx, s, from.Address); loss != "" {
 		return nil, control.Errorf(control.Conflict, "%s would not come back as a replica, so nothing was moved: %s", from.Label(), loss)
 	}
-	defer c.waiveDemotion(ctx, s, target, limit+moveTime)()
-	if found[target].Fails != "" { // the primary yields only to a host that is ready
-		c.waive(ctx, target, waiveArgs{Alias: o.Alias, Seconds: (limit + moveTime).Seconds(), User: user})
-		defer c.waive(context.WithoutCancel(ctx), target, waiveArgs{Alias: o.Alias})
-		c.AwaitReady(ctx, o.Alias, target, call.Timeout)
-		delete(found, target)
-	}
+	waiver.target = target
+	waiver.waiveDoubts(ctx, o.Force)
+	delete(found, target)
 	chosen, err := c.prepare(ctx, s, from.Address, target, preparation{only: o.To != "", force: o.Force, limit: limit})
 	if err == nil && chosen != target {
 		target = chosen
@@ -297,7 +291,7 @@ func (c *Moves) moveEnds(
 		return refuse("no other host can take over %s; mrkmctl why %s says why", s.Name, shell.Word(s.Name))
 	case !publishes:
 		return refuse("%s does not have the service %s", c.Names.Label(target), s.Name)
-	case found.onlyFails(next) && force, isWaivable(next) && found[target].Fails == "":
+	case found.onlyFails(next) && force, next.Unready && next.Readiness == roster.Doubtful && found[target].Fails == "" && (force || next.Demoted != 0):
 	case found.onlyFails(next):
 		return from, target, refuseFailing(s.Name, next, found[target].Fails)
 	case next.Readiness != roster.Ready, found[target].Fails != "":
@@ -352,7 +346,7 @@ func (c *Moves) MoveHere(ctx context.Context, alias string) ([]control.Step, err
 	if err := c.Keys.refuseOrder(o); err != nil {
 		return nil, err
 	}
-	return c.Move(ctx, o, cmp.Or(control.User(ctx), "an operator"), time.Now(), c.unfitFinder(ctx)(alias)) // also if its file differs
+	return c.Move(ctx, o, cmp.Or(control.User(ctx), "an operator"), time.Now()) // also if its file differs
 }
 
 // moveTime bounds a planned move, apart from the time of its units. Afterwards every node may take over again.

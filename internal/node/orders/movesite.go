@@ -3,28 +3,12 @@ package orders
 import (
 	"context"
 	"slices"
-	"time"
 
-	"murakumo/internal/cluster/call"
-	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/database/dbreport"
 )
 
-// This file lets a move lead to another site, where no host takes over by itself; see [catalog.Candidate.Remote].
-
-// admitRemote lets the target of a move take over for a time. The caller has to call the result.
-func (c *Moves) admitRemote(ctx context.Context, s roster.Service, target catalog.Owner, lasts time.Duration) (end func()) {
-	if n, _ := s.Candidate(target); !n.Remote {
-		return func() {}
-	}
-	c.waive(ctx, target, waiveArgs{Alias: s.Name, Seconds: lasts.Seconds(), Remote: true})
-	awaitView(ctx, c.View, call.Timeout, func(v *catalog.View) bool {
-		n, _ := roster.ServiceOf(v, s.Name, nil).Candidate(target)
-		return !n.Remote && n.Healthy
-	})
-	return func() { c.waive(context.WithoutCancel(ctx), target, waiveArgs{Alias: s.Name, Remote: true}) }
-}
+// This file previews a move to another site, where no host takes over by itself.
 
 func isRemote(n roster.Candidate) bool { return n.Remote && n.IsAlive() }
 

@@ -99,7 +99,7 @@ func (c *Orders) Order(ctx context.Context, o control.Order) ([]control.Step, er
 		if err := c.Moves.refuseDiffering(o); err != nil {
 			return nil, err
 		}
-		return c.Moves.Move(ctx, o, user, time.Now(), c.Moves.unfitFinder(ctx)(o.Alias))
+		return c.Moves.Move(ctx, o, user, time.Now())
 	case control.Restart:
 		return c.Restart(ctx, o, user)
 	case control.Pause:

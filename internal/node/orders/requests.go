@@ -14,7 +14,7 @@ var (
 	NonceRequest = call.Declare[call.Nothing, string]("nonce", call.Direct)
 	// holdRequest begins or ends a hold on a host. It returns "", or why the host refuses.
 	holdRequest = call.DeclareGuarded[HoldArgs, string]("hold", func(a HoldArgs) string { return a.Alias })
-	// waiveRequest lets a replica count as ready although it would fail clients, or ends that.
+	// waiveRequest begins or ends the waiver of the target of a move.
 	waiveRequest = call.DeclareGuarded[waiveArgs, call.Nothing]("waive", func(a waiveArgs) string { return a.Alias })
 	// workRequest returns what a host does to its database server.
 	workRequest = call.Declare[string, *work]("pause", call.Direct)

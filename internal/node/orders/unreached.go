@@ -33,14 +33,9 @@ func (c *Moves) MoveUnreached(ctx context.Context, failure problem.Tests, target
 		me, _ := c.Names.Service(alias).Candidate(c.View().Self())
 		return (!isHeld || me.Drained) && me.HasDuty() && isDue()
 	}}
-	unfit := c.Survey.Assess(ctx).Unready(alias)
 	for _, target := range targets {
-		if unfit[target] != "" {
-			refusal = cmp.Or(refusal, errors.New(unfit[target]))
-			continue
-		}
 		order := control.Order{Action: control.Move, Alias: alias, To: target.String()}
-		_, err := c.moveFor(ctx, order, "Murakumo", time.Now(), nil, own)
+		_, err := c.moveFor(ctx, order, "Murakumo", time.Now(), own)
 		if err == nil || errors.Is(err, errNotDue) {
 			return nil
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"murakumo/internal/cluster/call"
-	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/node/dbduty"
 	"murakumo/internal/report/control"
@@ -122,43 +121,4 @@ func refuseFailing(alias string, n roster.Candidate, fails string) error {
 	}
 	return control.Errorf(control.Conflict, "%s would fail clients of %s, so nothing was moved: %s. Correct that on %[1]s, and run this command again. %[4]s",
 		n.Label(), alias, fails, otherwise)
-}
-
-// waiveArgs let a replica count as ready for some seconds although it would fail clients; 0 ends that.
-type waiveArgs struct {
-	Nonce   string  `json:"nonce"` // see HoldArgs
-	Alias   string  `json:"alias"`
-	Seconds float64 `json:"seconds,omitempty"`
-	User    string  `json:"user,omitempty"`
-	// Demoted has the reasons to waive in place of that, for a host of any service.
-	Demoted catalog.Demotion `json:"demoted,omitempty"`
-	// Remote waives, in place of that, that the host is in another site than the primary.
-	Remote bool `json:"remote,omitempty"`
-}
-
-func (c *Moves) handleWaive(_ context.Context, from netip.Addr, args waiveArgs) call.Nothing {
-	lasts := time.Duration(args.Seconds * float64(time.Second))
-	switch db := c.LocalDatabases.Get(args.Alias); {
-	case !c.Nonces.Use(args.Nonce):
-	case args.Demoted != 0:
-		c.Duties.WaiveDemotion(args.Alias, args.Demoted, lasts)
-	case db != nil && args.Remote:
-		db.Orders().AdmitMove(lasts)
-	case db != nil:
-		if args.Seconds > 0 {
-			c.Log.Info("database: a forced move leads to this host, which would fail clients", "alias", args.Alias, "user", args.User, "peer", from)
-		}
-		db.Waive(lasts)
-	}
-	return call.Nothing{}
-}
-
-// waive sends a waiveRequest. The table shows whether it has worked.
-func (c *Moves) waive(ctx context.Context, host netip.Addr, args waiveArgs) {
-	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
-	defer cancel()
-	var err error
-	if args.Nonce, err = NonceRequest.Ask(ctx, c.Peers, host, call.Nothing{}); err == nil {
-		_, _ = waiveRequest.Ask(ctx, c.Peers, host, args)
-	}
 }

@@ -36,12 +36,13 @@ const (
 	maxHarms = 500
 )
 
-// ownProblems returns what is wrong with this host. It waits for a disk for 0.1 s at most.
+// ownProblems returns what is wrong with this host, and passes that to its duties. It waits for a disk for 0.1 s at most.
 func (c *Local) ownProblems() []problem.Problem {
 	targets := c.targets()
 	c.raised.Replace(slices.Concat(c.Parts(), c.GoneStatics(), c.networkProblems(), c.diskProblems(), targets.ofListeners(), targets.ofCNAMEs(), c.namesakes.problems(targets),
 		c.files.Problems(), c.measuredProblems(), c.dryRuns.Problems(), c.voters.Problems()))
 	all := c.raised.Problems()
+	c.Duties.NoteProblems(all)
 	words := func(p problem.Problem) problem.Words {
 		return p.Words(c.Names.Label(cmp.Or(p.Host, c.View().Self())), c.Names.Labels(p.Peers))
 	}

@@ -99,14 +99,19 @@ func (c *Local) examineFiles() (unready bool) {
 	if c.Simulated {
 		return false
 	}
+	hinders := func(p problem.Problem) bool { return p.Effect == problem.Doubts }
 	found, known := machine.FileProblems(c.Config())
-	if known {
-		c.files.Replace(found)
-		c.Duties.SetUnready(found)
-	} else {
+	if !known {
 		c.files.Raise(problem.DiskHangs.With(problem.None{}))
+		return false
 	}
-	return slices.ContainsFunc(found, func(p problem.Problem) bool { return p.Effect == problem.Doubts })
+	before := slices.DeleteFunc(c.files.Problems(), func(p problem.Problem) bool { return !hinders(p) })
+	c.files.Replace(found)
+	now := slices.DeleteFunc(found, func(p problem.Problem) bool { return !hinders(p) })
+	if len(now) != len(before) {
+		c.ownProblems() // at a start, the first takeover comes before the next look
+	}
+	return len(now) > 0
 }
 
 // diskProblems returns the disks that are full, and those that delay commits or leases.

@@ -101,7 +101,7 @@ func (u *Units) judgeCheck(all []systemd.Unit, asked time.Time, paused bool) (ha
 	c.hung = nil
 	switch {
 	case paused, c.subject == "", c.health != failover.Unhealthy, asked.Before(c.since):
-	case u.missing() != "": // they could not start again
+	case u.missing() != nil: // they could not start again
 	case u.hasPassed():
 		c.hung = serversOf(all)
 		return true

@@ -350,9 +350,7 @@ func (u *Units) diskProblems() (all []problem.Problem) {
 	}
 	u.mu.Lock()
 	runs := u.shouldRun && u.down == nil
-	if u.mountObstacle() != "" {
-		all = append(all, problem.DeviceOnStandby.With(u.foreignMount))
-	}
+	all = append(all, u.mountProblems()...)
 	u.mu.Unlock()
 	for _, device := range u.settings().Devices {
 		if runs && u.host.Disks.Number(device) == 0 {
@@ -395,7 +393,7 @@ func (u *Units) watchDisks(ctx context.Context) {
 // mountOnStandby returns a mount of a device of the alias, if this host is a standby. It opens no device.
 func (u *Units) mountOnStandby() (none problem.MountedDevice) {
 	u.mu.Lock()
-	own, isStandby := u.own, !u.mayRun && u.isSeenAtRest() && u.strayObstacle() == "" && !u.isOpenByHand()
+	own, isStandby := u.own, !u.mayRun && u.isSeenAtRest() && u.stayingStray() == nil && !u.isOpenByHand()
 	u.mu.Unlock()
 	if !isStandby {
 		return none
@@ -412,10 +410,10 @@ func (u *Units) mountOnStandby() (none problem.MountedDevice) {
 	return none
 }
 
-// mountObstacle returns which mount keeps this host from taking over, or "". The caller holds mu.
-func (u *Units) mountObstacle() string {
+// mountProblems returns the mount that keeps this host from taking over. The caller holds mu.
+func (u *Units) mountProblems() []problem.Problem {
 	if u.foreignMount.Device == "" || u.mayRun || len(u.settings().Units) == 0 {
-		return ""
+		return nil
 	}
-	return u.foreignMount.Device + " is mounted at " + u.foreignMount.Place + " on this standby"
+	return []problem.Problem{problem.DeviceOnStandby.With(u.foreignMount)}
 }

@@ -252,9 +252,7 @@ func (u *Units) gateProblems() (all []problem.Problem) {
 	if u.ungated != nil && len(u.settings().Units) > 0 {
 		all = append(all, problem.UnitsUngated.With(*u.ungated))
 	}
-	if stray := u.stayingStray(); stray != nil {
-		all = append(all, problem.StrayStays.With(*stray))
-	}
+	all = append(all, u.strayProblems()...)
 	if u.isOpenByHand() {
 		all = append(all, problem.GateOpen.With(problem.Gate{Alias: u.name, Name: shell.Word(u.name)}))
 	}

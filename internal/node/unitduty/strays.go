@@ -93,12 +93,12 @@ func (u *Units) openGates(names []string) error {
 	return u.host.Gates.Open(fullNames(names))
 }
 
-// strayObstacle returns which stray keeps this host from taking over, or "". The caller holds mu.
-func (u *Units) strayObstacle() string {
+// strayProblems returns the stray that keeps this host from taking over. The caller holds mu.
+func (u *Units) strayProblems() []problem.Problem {
 	if stray := u.stayingStray(); stray != nil {
-		return "the unit " + stray.Unit + " runs on this standby, and does not stop"
+		return []problem.Problem{problem.StrayStays.With(*stray)}
 	}
-	return ""
+	return nil
 }
 
 // stayingStray returns the stray whose stop has failed, or nil. The caller holds mu.

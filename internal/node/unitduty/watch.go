@@ -82,7 +82,7 @@ func (u *Units) SettingsChanged() { u.look.Set() }
 // examine asks systemd, and tells the driver of a unit that has died. It returns the time until the next look.
 func (u *Units) examine(ctx context.Context, names []string) time.Duration {
 	u.mu.Lock()
-	works, obstacle := u.works, u.missing()
+	works, missing := u.works, len(u.missing())
 	others, began := u.displaced(), time.Now()
 	if !u.mayRun {
 		others = append(others, u.gatedMounts()...)
@@ -112,7 +112,7 @@ func (u *Units) examine(ctx context.Context, names []string) time.Duration {
 			u.judge(ctx, u.expected(), began)
 		}
 	}
-	if u.missing() != obstacle {
+	if len(u.missing()) != missing {
 		u.driver.Wake()
 	}
 	if u.mayRun {
@@ -160,7 +160,7 @@ func (u *Units) isListed(unit string) bool { return slices.Contains(u.settings()
 // long as one of its units cannot start, only those count that have run, also one that a typo has displaced.
 // The caller holds mu.
 func (u *Units) expected() []systemd.Unit {
-	if u.missing() == "" {
+	if u.missing() == nil {
 		return u.present()
 	}
 	started := u.host.Started.Of(u.name).Names
@@ -334,26 +334,26 @@ func (u *Units) present() []systemd.Unit {
 	return slices.DeleteFunc(slices.Clone(u.shown), func(unit systemd.Unit) bool { return !u.isListed(unit.Name) })
 }
 
-// missing returns which unit cannot start here, "" if none is known. The caller holds mu.
-func (u *Units) missing() string {
+// missing returns the units that cannot start here. The caller holds mu.
+func (u *Units) missing() (all []problem.Problem) {
 	for _, unit := range u.present() {
 		if unit.Missing != "" {
-			return "the unit " + unit.Name + " cannot start: " + unit.Missing
+			all = append(all, problem.UnitMissing.With(u.about(unit.Name, unit.Missing, time.Time{})))
 		}
 	}
-	return ""
+	return all
 }
 
-// Obstacle returns why this host cannot start the units, "" if it can.
-func (u *Units) Obstacle() string {
+// Hindrances returns why this host cannot start the units.
+func (u *Units) Hindrances() (all []problem.Problem) {
 	if u.settings().Fence {
 		if _, unusable := u.host.fence.wait(); unusable != nil {
-			return "it has no watchdog: " + unusable.Error()
+			all = append(all, problem.NoWatchdog.With(problem.AliasDetail{Alias: u.name, Detail: unusable.Error()}))
 		}
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return cmp.Or(u.missing(), u.strayObstacle(), u.mountObstacle())
+	return slices.Concat(all, u.missing(), u.strayProblems(), u.mountProblems())
 }
 
 // IsWorking reports whether the daemon is starting or stopping the units.
@@ -423,16 +423,13 @@ func (u *Units) unitProblems() (all []problem.Problem) {
 	} else if !u.asking.IsZero() && time.Since(u.asking) >= problem.UnitsUnknown.After {
 		all = append(all, problem.UnitsUnknown.With(problem.AliasDetail{Alias: u.name, Detail: "it does not answer", Since: u.asking}))
 	}
+	all = append(all, u.missing()...)
 	for _, unit := range u.present() {
-		about := u.about(unit.Name, unit.Missing, time.Time{})
-		if unit.Missing != "" {
-			all = append(all, problem.UnitMissing.With(about))
-		}
 		if unit.Parts != "" {
 			all = append(all, problem.UnitOnlyGroups.With(u.about(unit.Name, unit.Parts, time.Time{})))
 		}
 		if unit.Enabled {
-			all = append(all, problem.UnitEnabled.With(about))
+			all = append(all, problem.UnitEnabled.With(u.about(unit.Name, "", time.Time{})))
 		}
 	}
 	return append(all, u.gateProblems()...)

@@ -149,7 +149,7 @@ func cardOf(a doctor.Assessment, of doctor.Service, status control.ServiceStatus
 	}
 	if card.Down {
 		card.Problem = "no host serves it"
-	} else if of.HasNoStandby() {
+	} else if of.Exposed {
 		card.Problem = "no standby"
 	}
 	// The status names only a ready standby. The page also names one that would probably fail.

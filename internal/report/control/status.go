@@ -191,7 +191,7 @@ func serviceState(s doctor.Service, level doctor.Level) string {
 		return availability.Unknown.String()
 	case s.State == availability.Down, s.Vacant:
 		return availability.Down.String()
-	case s.HasNoStandby():
+	case s.Exposed:
 		return "no standby"
 	}
 	return stateAt(level)

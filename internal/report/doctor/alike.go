@@ -35,7 +35,7 @@ func mergeAlike(faults []*fault) (all []*fault) {
 
 // likeness is equal for faults that differ only in their service, and do the same to it.
 func (f *fault) likeness() string {
-	does := []bool{len(f.down) > 0, len(f.prolonged) > 0, len(f.exposed) > 0, len(f.held) > 0, f.harmsAny(), f.endsOutage, f.unheard, f.outvoted, f.endsName, len(f.misled) > 0}
+	does := []bool{len(f.down) > 0, len(f.prolonged) > 0, len(f.exposed) > 0, len(f.held) > 0, f.harmsAny(), f.endsOutage, f.unheard, f.outvoted, f.endsName}
 	return fmt.Sprintf("%q %v %v", f.Likeness(), f.hosts, does)
 }
 
@@ -50,7 +50,6 @@ func (f *fault) addAlike(other *fault) {
 	f.down = append(f.down, other.down...)
 	f.prolonged = append(f.prolonged, other.prolonged...)
 	f.exposed = append(f.exposed, other.exposed...)
-	f.misled = append(f.misled, other.misled...)
 	f.held = append(f.held, other.held...)
 	f.quorumless = append(f.quorumless, other.quorumless...)
 	f.absorbCauses(other)

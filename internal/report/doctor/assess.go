@@ -131,8 +131,7 @@ func Assess(c Cluster) Assessment {
 	x.judgeSubjects()
 	x.deletedEverywhere()
 	x.missingResolvers()
-	x.standbysAtLoopback()
-	x.standbysWithoutListener()
+	x.failingStandbys()
 	x.explain()
 	x.merge()
 	a.Services = x.services()
@@ -191,12 +190,11 @@ type fault struct {
 	quorumless []string
 	// prolonged are the services that are down for another cause, and stay down because of it.
 	prolonged  []string
-	endsOutage bool     // its remedy does
-	deniesMove bool     // its remedy says that it began on another host
-	endsName   bool     // it has left its alias without a host
-	isTested   bool     // it is the lack of a listener that the client check of its alias tests
-	misled     []string // the exposed services that have a ready standby, which a failover would not choose
-	isPlanned  bool     // it is a drain that nobody has forgotten
+	endsOutage bool // its remedy does
+	deniesMove bool // its remedy says that it began on another host
+	endsName   bool // it has left its alias without a host
+	isTested   bool // it is the lack of a listener that the client check of its alias tests
+	isPlanned  bool // it is a drain that nobody has forgotten
 	// aliases are the services of a fault that stands for the equal faults of several.
 	aliases []string
 }
@@ -207,9 +205,9 @@ type effect struct {
 	host  netip.Addr
 	alias string
 	harms availability.Subject // whose clients notice it; zero: nobody's
-	// keepsTurn reports that only reports have this doubt, and failovers ignore it.
-	keepsTurn bool
-	endsVote  bool // see [problem.Row.EndsVote]
+	// failsClients reports that the doubt is about what clients meet after a takeover.
+	failsClients bool
+	endsVote     bool // see [problem.Row.EndsVote]
 }
 
 func (x *search) add(all ...problem.Problem) {

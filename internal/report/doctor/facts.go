@@ -30,6 +30,7 @@ type Facts struct {
 	// Preempting are the aliases that have preempt there, which would undo a move.
 	Preempting []string `json:"preempting,omitempty"`
 	// StartingNothing are the aliases whose client checks test a listener, and whose takeover runs no unit, hook or database there.
+	// Only hosts of 0.12 read it.
 	StartingNothing []string `json:"starting_nothing,omitempty"`
 	// Starting are the aliases whose takeover can start or promote a server there. It can lack some.
 	Starting []string `json:"starting,omitempty"`

@@ -172,17 +172,10 @@ func (f *fault) consequence() (before, after string, severity problem.Severity) 
 
 // exposure returns what the exposed services of a fault lack.
 func (f *fault) exposure() string {
-	var parts []string
-	alone := slices.DeleteFunc(slices.Clone(f.exposed), func(name string) bool { return slices.Contains(f.misled, name) })
-	if len(alone) == 1 {
-		parts = append(parts, alone[0]+" has no standby")
-	} else if len(alone) > 1 {
-		parts = append(parts, some(alone)+" have no standby")
+	if len(f.exposed) == 1 {
+		return f.exposed[0] + " has no standby"
 	}
-	if len(f.misled) > 0 {
-		parts = append(parts, "a failover of "+some(f.misled)+" would lead to a host that is not ready")
-	}
-	return strings.Join(parts, ", and ")
+	return some(f.exposed) + " have no standby"
 }
 
 // words returns the texts of a fault. A lost quorum names the state of each missing voter.

@@ -131,7 +131,7 @@ func (l Listener) atVIPs(vips map[string]netip.Addr) (all []Listener) {
 }
 
 // compareListener adds the hosts of a service that lack a listener of one of them. If the client
-// check tests that listener, such a standby is not ready.
+// check tests that listener, such a standby has found that itself, and goes last.
 func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 	for _, c := range s.Candidates {
 		h := x.hosts[c.Address]
@@ -145,8 +145,8 @@ func (x *search) compareListener(s roster.Service, owner *Host, l Listener) {
 		x.add(problem.ListenerLacking.With(lack).At(h.Address))
 		f := x.found[len(x.found)-1]
 		f.isTested = slices.Contains(l.TestedBy, s.Name)
-		if f.isTested && c.Role == roster.Standby {
-			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: h.Address, alias: s.Name, keepsTurn: true})
+		if f.isTested {
+			f.Fails = []string{s.Name}
 		}
 	}
 }

@@ -155,7 +155,7 @@ func (x *search) moveBesideFault(f *fault) string {
 // harmOn returns the worst that clients would meet on another host: a problem of their service, of a
 // listener that serves its virtual IPs, or of the resolver that they use. On a standby, it harms no service yet.
 func (x *search) harmOn(next roster.Candidate, s roster.Service) (worst problem.Harm) {
-	if next.KeepsTurn { // it cannot serve them
+	if next.FailsClients {
 		return problem.AllClients
 	}
 	facts := cmp.Or(x.hosts[next.Address], &Host{}).Facts

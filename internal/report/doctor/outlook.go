@@ -34,7 +34,7 @@ func (x *search) informed(s roster.Service) roster.Service {
 		if h := x.hosts[c.Address]; h != nil && h.IsAlive() {
 			facts, problems = h.Facts, x.raised[h.Address].about(s.Name)
 		}
-		s.Candidates[i].Broken = slices.ContainsFunc(problems, func(p problem.Problem) bool { return stops(p, s.Name) })
+		s.Candidates[i].Broken = slices.ContainsFunc(problems, func(p problem.Problem) bool { return p.EffectOn(s.Name) == problem.Stops })
 		s.Candidates[i].HeldBack = slices.Contains(facts.HeldBack, s.Name)
 		s.Candidates[i].ServesNobody = c.Serves() && (isDown || slices.ContainsFunc(problems, losesAllClients))
 		standings = append(standings, facts.Standings[s.Name])
@@ -84,17 +84,6 @@ func awaitedReplicas(hosts map[netip.Addr]*Host, alias string, primary netip.Add
 	return all
 }
 
-// stops reports whether a problem keeps its host from serving an alias.
-func stops(p problem.Problem, alias string) bool {
-	if p.Effect != problem.Stops {
-		return false
-	}
-	if p.Only != nil {
-		return slices.Contains(p.Only, alias)
-	}
-	return p.Alias == alias || p.Alias == ""
-}
-
 // deafStandbys takes the readiness from hosts that receive nothing. They cannot be asked, and the
 // table has only what they believe.
 func (x *search) deafStandbys() {
@@ -114,71 +103,29 @@ func (x *search) deafStandbys() {
 	}
 }
 
-// missingResolvers takes the readiness from standbys whose DNS server is missing, or has no upstream
-// that works, if the clients of a service use it.
+// missingResolvers changes the remedy for a missing DNS server if the clients of a service use it.
 func (x *search) missingResolvers() {
-	ofUpstreams := []problem.Code{problem.NoNames.Code, problem.UpstreamRejects.Code, problem.UpstreamLoop.Code, problem.UpstreamTLS.Code}
 	for _, f := range x.found {
-		isMissing := f.Code == problem.NoDNS.Code
-		lacksUpstream := slices.Contains(ofUpstreams, f.Code) && f.Harm() != problem.Harmless
-		if !isMissing && !lacksUpstream {
-			continue
+		needsIt := func(s roster.Service) bool {
+			_, publishes := s.Candidate(f.Host)
+			return publishes && x.usesResolver(s)
 		}
-		for _, s := range x.Services {
-			c, publishes := s.Candidate(f.Host)
-			if !publishes || !x.usesResolver(s) {
-				continue
-			}
-			if isMissing {
-				f.Problem = f.As(problem.NoDNSAtVIP.Row)
-			}
-			if c.Role == roster.Standby {
-				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
-			}
+		if f.Code == problem.NoDNS.Code && slices.ContainsFunc(x.Services, needsIt) {
+			f.Problem = f.As(problem.NoDNSAtVIP.Row)
 		}
 	}
 }
 
-// standbysAtLoopback takes the readiness from standbys whose server listens only at the loopback.
-func (x *search) standbysAtLoopback() {
+// failingStandbys names the faults because of which standbys have published that they go last; see [problem.Problem.Fails].
+func (x *search) failingStandbys() {
 	for _, f := range x.found {
-		if f.Code != problem.LoopbackOnly.Code {
-			continue
-		}
-		i := slices.IndexFunc(x.Services, func(s roster.Service) bool { return s.Name == f.Alias })
-		if i < 0 {
-			continue
-		}
-		if c, _ := x.Services[i].Candidate(f.Host); c.Role == roster.Standby {
-			f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: f.Alias, keepsTurn: true})
-		}
-	}
-}
-
-// standbysWithoutListener takes the readiness from the standbys of a service whose client check tests a listener
-// that lacks its port or a backend there. A backend on the standby itself may start with the takeover, if that starts anything.
-func (x *search) standbysWithoutListener() {
-	for _, f := range x.found {
-		lacksPort := f.Code == problem.NotListening.Code
-		if !lacksPort && f.Code != problem.NoBackend.Code {
-			continue
-		}
-		testing, backends := x.testedBy[availability.OfListener(f.Arguments["listener"], f.Host)], x.failingBackends(f)
-		for _, s := range x.Services {
-			if !slices.Contains(testing, s.Name) {
+		for _, alias := range f.Fails {
+			i := slices.IndexFunc(x.Services, func(s roster.Service) bool { return s.Name == alias })
+			if i < 0 {
 				continue
 			}
-			c, _ := s.Candidate(f.Host)
-			isLocal := func(b Backend) bool {
-				at := b.Address.Addr()
-				return at.IsLoopback() || at == f.Host || slices.Contains(c.OwnAddresses, at) || slices.Contains(c.Addresses, at)
-			}
-			lacksBackend := len(backends) > 0 && !slices.ContainsFunc(backends, isLocal)
-			isAtVIP := func(b Backend) bool { return slices.Contains(c.Addresses, b.Address.Addr()) }
-			startsNothing := slices.Contains(cmp.Or(x.hosts[f.Host], &Host{}).Facts.StartingNothing, s.Name)
-			staysWithout := len(backends) > 0 && startsNothing && !slices.ContainsFunc(backends, isAtVIP)
-			if c.Role == roster.Standby && (lacksPort || lacksBackend || staysWithout) {
-				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: s.Name, keepsTurn: true})
+			if c, _ := x.Services[i].Candidate(f.Host); c.FailsClients && c.Unready {
+				f.effects = append(f.effects, effect{Effect: problem.Doubts, host: f.Host, alias: alias, failsClients: true})
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -15,7 +14,7 @@ import (
 
 // This file says what "ready" means: the other hosts can count on a host. For a service that is
 // [roster.Ready], for a listener [Backend.isReady]. [Assessment.Lacks] asks that about one host,
-// [Assessment.Needing] about all the others, and [Assessment.Unfit] about the targets of a move.
+// and [Assessment.Needing] about all the others.
 
 // Lack is one reason why a host is not ready.
 type Lack struct {
@@ -150,27 +149,6 @@ func (a Assessment) whyUnready(s Service, c roster.Candidate) string {
 		return f.Text
 	}
 	return fmt.Sprintf("it is %s on %s", c.Word(), c.Label())
-}
-
-// Unfit returns the standbys of a service that are not ready, although the table calls them so, each
-// with the reason. A failover would choose them. It returns none unless the service is up.
-func (a Assessment) Unfit(alias string) map[netip.Addr]string {
-	if s, _ := a.Service(alias); s.State != availability.Up {
-		return nil
-	}
-	return a.Unready(alias)
-}
-
-// Unready is Unfit for a service in any state.
-func (a Assessment) Unready(alias string) map[netip.Addr]string {
-	s, _ := a.Service(alias)
-	all := map[netip.Addr]string{}
-	for _, c := range s.Candidates {
-		if c.KeepsTurn && c.Readiness != roster.Ready && !c.Reserved {
-			all[c.Address] = a.whyUnready(s, c)
-		}
-	}
-	return all
 }
 
 // answering returns the living hosts whose facts are up to date.

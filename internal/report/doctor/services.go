@@ -32,10 +32,9 @@ type impact struct {
 	effect effect
 }
 
-// obstacles leaves out the doubts that failovers ignore. They keep no host from taking over, so they
-// are no reasons of an outage.
+// obstacles leaves out the faults that only clients meet. They are no reasons why no host has taken over.
 func obstacles(all []impact) []impact {
-	return slices.DeleteFunc(slices.Clone(all), func(i impact) bool { return i.effect.keepsTurn })
+	return slices.DeleteFunc(slices.Clone(all), func(i impact) bool { return i.effect.failsClients })
 }
 
 // services returns the services, and notes in each fault which of them it harms.
@@ -103,12 +102,7 @@ func lowered(s roster.Service, impacts []impact) roster.Service {
 		case at < 0 || s.Candidates[at].Readiness == roster.NotKnown:
 		case i.effect.Effect == problem.Stops:
 			s.Candidates[at].Readiness = roster.Unable
-		case i.effect.keepsTurn:
-			if c := &s.Candidates[at]; c.Readiness == roster.Ready {
-				c.Readiness, c.KeepsTurn = roster.Doubtful, true
-			}
 		default:
-			s.Candidates[at].KeepsTurn = false
 			s.Candidates[at].Readiness = min(s.Candidates[at].Readiness, roster.Doubtful)
 		}
 	}
@@ -190,9 +184,6 @@ func (x *search) judge(s roster.Service, impacts []impact) Service {
 		f.held = append(f.held, s.Name)
 	default:
 		f.exposed = append(f.exposed, s.Name)
-		if skipsReadyStandby(s) {
-			f.misled = append(f.misled, s.Name)
-		}
 	}
 	return Service{Service: s, State: standing.State, Exposed: true}
 }
@@ -208,15 +199,6 @@ func (x *search) haveAllStandbysFailed(s roster.Service, impacts []impact) bool 
 			return i.Code == problem.CheckFails.Code && i.effect.host == c.Address && x.Now.Sub(i.Since) > lastingFailure
 		})
 	})
-}
-
-// HasNoStandby reports whether it is exposed, and not only because a failover would choose the wrong host.
-func (s Service) HasNoStandby() bool { return s.Exposed && !skipsReadyStandby(s.Service) }
-
-// skipsReadyStandby reports whether a failover would choose a host that only reports doubt, although another one is ready.
-func skipsReadyStandby(s roster.Service) bool {
-	next, _ := s.Next()
-	return next.KeepsTurn && slices.ContainsFunc(s.Candidates, func(c roster.Candidate) bool { return !c.HasDuty() && c.Readiness == roster.Ready })
 }
 
 // worstFault returns the most severe fault with a certain effect, nil if there is none.

@@ -15,6 +15,7 @@ import (
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/definition"
+	"murakumo/internal/core/hindrance"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/testkit/golden"
@@ -38,6 +39,7 @@ import (
 //	site NAME HOST …
 //	own HOST                      it looks
 //	raise HOST CODE key=value…    a problem; peer is a name, since a time of day, if the condition of a variant
+//	fails HOST SERVICE …          their clients would meet its latest problem, if it has one, and it has published its verdict
 //	file HOST YAML                the keys of its file, on one line
 //	facts HOST JSON               more facts, or what it has measured
 func TestStories(t *testing.T) {
@@ -145,6 +147,8 @@ func (s *story) read(line string) {
 		s.host("db-2").Own, s.host(words[1]).Own = false, true
 	case "raise":
 		s.raise(s.host(words[1]), problem.Code(words[2]), line)
+	case "fails":
+		s.failClients(s.host(words[1]), words[2:])
 	case "file":
 		s.define(s.host(words[1]), strings.Join(words[2:], " "))
 	case "facts":
@@ -206,6 +210,31 @@ func (s *story) raise(h *Host, code problem.Code, line string) {
 	h.Facts.Problems = append(h.Facts.Problems, p)
 }
 
+func (s *story) failClients(h *Host, aliases []string) {
+	if raised := h.Facts.Problems; len(raised) > 0 {
+		raised[len(raised)-1].Fails = aliases
+	}
+	for _, service := range s.Services {
+		for i, c := range service.Candidates {
+			if c.Address == h.Address && slices.Contains(aliases, service.Name) {
+				service.Candidates[i].FailsClients = true
+			}
+		}
+	}
+}
+
+// publishVerdict lets a candidate that would fail clients go last, as its host would.
+func publishVerdict(service roster.Service, c *roster.Candidate) {
+	facts := hindrance.Case{Alias: service.Name, IsActive: c.HasDuty()}
+	for _, rival := range service.Candidates {
+		facts.Rivals = append(facts.Rivals, hindrance.Rival{Candidate: rival.Candidate})
+	}
+	if c.FailsClients && hindrance.Judge([]problem.Problem{{Fails: []string{service.Name}}}, facts).GoesLast {
+		c.Failed = true
+		c.Unready = true
+	}
+}
+
 func (s *story) service(name string, hosts []string) {
 	service := roster.Service{Name: name}
 	for turn, word := range hosts {
@@ -240,6 +269,7 @@ func (s *story) outcome() (text string) {
 		for i := range service.Candidates {
 			c := &service.Candidates[i]
 			c.Host = s.host(c.Name).Host
+			publishVerdict(service, c)
 			c.Readiness = c.TableReadiness()
 		}
 	}
@@ -253,9 +283,6 @@ func (s *story) outcome() (text string) {
 	for _, service := range a.Services {
 		if next, found := service.Next(); found && next.Readiness == roster.Doubtful {
 			text += fmt.Sprintf("> %s would only try to take over %s\n", next.Name, service.Name)
-		}
-		for _, c := range service.Select(func(c roster.Candidate) bool { return a.Unfit(service.Name)[c.Address] != "" }) {
-			text += fmt.Sprintf("> planned moves of %s avoid %s\n", service.Name, c.Name)
 		}
 	}
 	return cmp.Or(text, "> nothing\n")

@@ -290,7 +290,7 @@ func TestDutyRenamed(t *testing.T) {
 		}
 		rename(c.Hosts[1], "db")
 		time.Sleep(20 * time.Second)
-		if n := len(c.Hosts[1].Logged(time.Time{}, "10.0.0.1 holds 10.0.0.200 for the service mysql-server: use one name for it on all hosts")); n != 1 {
+		if n := len(c.Hosts[1].Logged(time.Time{}, "10.0.0.200, is in use for the service mysql-server")); n != 1 {
 			t.Errorf("%d log lines of the standby say why it cannot take over", n)
 		}
 		rename(c.Hosts[1], sim.Service)

@@ -32,7 +32,7 @@ func TestDutyWithTheAddressOfAHost(t *testing.T) {
 		set(netip.PrefixFrom(c.Hosts[2].Addr, 16))
 		time.Sleep(time.Minute)
 		wantTimes(t, c, start, 0, 0, 0)
-		if n := len(c.Hosts[0].Logged(start, "10.0.0.3 is the address of the host server-03: correct vip")); n == 0 {
+		if n := len(c.Hosts[0].Logged(start, "10.0.0.3, is the address of the host server-03")); n == 0 {
 			t.Error("the log does not say what is wrong")
 		}
 		set(sim.VIP)
