@@ -58,9 +58,12 @@ var serverKeys = slices.Concat([]key[Database]{
 }, replicaKeys("1"), []key[Database]{
 	{"unit", of(func(d *Database) *string { return &d.Unit }, oneWord("the name of a systemd unit")), "", AtStart, Own,
 		"systemd unit of the server, if it is not the one that the distribution has for the data folder."},
-	{"may-differ", of(func(d *Database) *[]string { return &d.MayDiffer }, listing("names", "names of settings", parseExemption, tree.Text)), "", AtReload, Own,
-		"What [differs on purpose](../databases/databases.md#hosts-are-compared) between this host and the others: names of settings, libraries, locales or plugins, and `pg_hba.conf`."},
+	databaseExemptions,
 })
+
+// databaseExemptions is the key may-differ of a server whose hosts are compared.
+var databaseExemptions = key[Database]{"may-differ", of(func(d *Database) *[]string { return &d.MayDiffer }, listing("names", "names of settings", parseExemption, tree.Text)), "", AtReload, Own,
+	"What [differs on purpose](../databases/databases.md#hosts-are-compared) between this host and the others: names of settings, libraries, locales, plugins, modules, slots or users, and `pg_hba.conf`."}
 
 var isExemption = regexp.MustCompile(`^[\w./@+-]{1,100}$`).MatchString
 
@@ -86,7 +89,7 @@ func (d *Database) reloaded(next *Database) *Database {
 var redisKeys = slices.Concat([]key[Database]{
 	{"config", of(func(d *Database) *string { return &d.Config }, absolutePath), required, AtStart, Own,
 		"Configuration file of the server on this host, such as `/etc/redis/redis.conf`."},
-}, replicaKeys("1"))
+}, replicaKeys("1"), []key[Database]{databaseExemptions})
 
 // programKeys are the keys of a server that a program controls.
 var programKeys = slices.Concat([]key[Database]{

@@ -144,7 +144,7 @@ func TestEveryDifference(t *testing.T) {
 		}
 		if slices.ContainsFunc(next.Duties, func(d Duty) bool {
 			db := d.Database
-			return db != nil && (db.Family() == "program" && (db.Data+db.Unit != "" || db.MayDiffer != nil) || db.Kind != "redis" && db.Config != "")
+			return db != nil && (db.Family() == "program" && db.Data+db.Unit != "" || db.Kind == "program" && db.MayDiffer != nil || db.Kind != "redis" && db.Config != "")
 		}) {
 			continue // nor has a database those of another kind
 		}

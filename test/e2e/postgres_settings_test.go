@@ -56,7 +56,7 @@ func TestPostgresSettings(t *testing.T) {
 	for _, h := range hosts[1:] {
 		h.sh(t, "mv "+library+" /root")
 	}
-	first.awaitDoctor(t, "pg-2 lacks what the data of db need: the library pg_trgm, the locale de_DE.UTF-8", "archive_command is not set (primary: set); jit is not set (primary: off)")
+	first.awaitDoctor(t, "pg-2 cannot serve all clients of db: it lacks the library pg_trgm, the locale de_DE.UTF-8", "archive_command is not set (primary: set); jit is not set (primary: off)")
 	t.Log(first.try("mrkmctl doctor"))
 	first.wait(t, "a move to a host that cannot serve is refused", func() string {
 		if out := first.try("mrkmctl move db pg-2 --dry-run"); !strings.Contains(out, "the library pg_trgm") {

@@ -12,8 +12,9 @@ import (
 	"murakumo/internal/database"
 )
 
-// This file compares what replication does not carry: the settings of the servers, and what the data
-// need from a host. A value is compared only if both hosts have reported it.
+// This file compares what replication does not carry: the settings of the servers, and the versions
+// of their collations. A value is compared only if both hosts have reported it. These differences
+// are warnings; lacks.go has what fails clients.
 
 var (
 	settingsDiffer = Define[problem.AliasDetail](problem.Row{
@@ -21,11 +22,6 @@ var (
 		Title: "the replica of {alias} on {host} has other settings than the primary", Reason: "{detail}",
 		Remedy: "Use the same settings on all hosts, and reload or restart the servers. Otherwise the database behaves differently after a takeover. " +
 			"List a setting that differs on purpose under may-differ.",
-	})
-	hostLacks = Define[problem.AliasDetail](problem.Row{
-		Code: "host-lacks", Severity: problem.Warning,
-		Title: "{host} lacks what the data of {alias} need", Reason: "{detail}",
-		Remedy: "Install that on {host}, and restart the server there after a new locale. Until then, any host that is ready goes first.",
 	})
 	sortsDiffer = Define[problem.AliasDetail](problem.Row{
 		Code: "collations-differ", Severity: problem.Warning,
@@ -40,6 +36,9 @@ type Settings struct {
 	Key string `json:"key"`
 	// Values has harmless values in plain text, and all other values as keyed hashes.
 	Values map[string]string `json:"values"`
+	// Sizes are further values, for sizes of memory. They are nil from hosts of 0.12, which send none,
+	// and would report each one in Values as a difference.
+	Sizes map[string]string `json:"sizes,omitzero"`
 }
 
 const (
@@ -56,6 +55,8 @@ type Choice struct {
 	Setting
 	// Typed reports that the server accepts only a number or a keyword. Any other value can be a secret.
 	Typed bool
+	// IsSize reports that it belongs into [Settings.Sizes].
+	IsSize bool
 }
 
 // IsHarmless reports whether the value may leave this host.
@@ -66,29 +67,44 @@ func NewSettings(key string, all map[string]Choice) Settings {
 	if len(all) > maxSettings {
 		return Settings{}
 	}
-	hash := func(text string) string { return hex.EncodeToString(database.Secret(key, "settings "+text)[:8]) }
-	s := Settings{Key: hash(""), Values: map[string]string{}}
+	s := Settings{Key: Hash(key, ""), Values: map[string]string{}, Sizes: map[string]string{}}
 	for name, c := range all {
-		s.Values[name] = c.Value
+		value := c.Value
 		if !c.IsHarmless() {
-			s.Values[name] = hashPrefix + hash(name+"="+c.Value)
+			value = hashPrefix + Hash(key, name+"="+c.Value)
+		}
+		if c.IsSize {
+			s.Sizes[name] = value
+		} else {
+			s.Values[name] = value
 		}
 	}
 	return s
 }
 
-// settingDifferences describes each setting in which a replica differs from the primary.
-func (x Examination) settingDifferences(primary Examination) (all []string) {
-	s := x.Settings
-	if s.Key == "" || s.Key != primary.Settings.Key {
+// Hash returns a text that can be a secret in a form that may leave this host.
+func Hash(key, text string) string {
+	return hex.EncodeToString(database.Secret(key, "settings "+text)[:8])
+}
+
+// differences describes each setting in which a replica differs from the primary, if its name counts.
+func (s Settings) differences(primary Settings, counts func(name string) bool) (all []string) {
+	if s.Key == "" || s.Key != primary.Key {
 		return nil
 	}
-	both := map[string]string{}
-	maps.Copy(both, s.Values)
-	maps.Copy(both, primary.Settings.Values)
+	own := map[string]string{}
+	ofPrimary := map[string]string{}
+	maps.Copy(own, s.Values)
+	maps.Copy(ofPrimary, primary.Values)
+	if s.Sizes != nil && primary.Sizes != nil {
+		maps.Copy(own, s.Sizes)
+		maps.Copy(ofPrimary, primary.Sizes)
+	}
+	both := maps.Clone(own)
+	maps.Copy(both, ofPrimary)
 	for _, name := range slices.Sorted(maps.Keys(both)) {
-		switch here, there := s.Values[name], primary.Settings.Values[name]; {
-		case here == there, x.MayDifferFrom(primary, name):
+		switch here, there := own[name], ofPrimary[name]; {
+		case here == there, !counts(name):
 		case strings.HasPrefix(here, hashPrefix) && strings.HasPrefix(there, hashPrefix):
 			all = append(all, name+" has another value")
 		default:
@@ -96,6 +112,13 @@ func (x Examination) settingDifferences(primary Examination) (all []string) {
 		}
 	}
 	return all
+}
+
+// settingDifferences describes the differences that are not on purpose, and that Lacks does not report.
+func (x Examination) settingDifferences(primary Examination) []string {
+	return x.Settings.differences(primary.Settings, func(name string) bool {
+		return !x.MayDifferFrom(primary, name) && !x.hasTooLow(name, primary)
+	})
 }
 
 // displayValue returns one of [Settings.Values] as operators see it.
@@ -107,24 +130,6 @@ func displayValue(value string) string {
 		return "set"
 	}
 	return value
-}
-
-// Lacks lists the dependencies of the data that this host lacks and another host has, or returns "".
-// What all hosts lack is mostly an unused leftover. What the primary lacks too is reported only for
-// the primary, because it is no reason against a move.
-func (x Examination) Lacks(others []Examination) string {
-	var all []string
-	for _, need := range slices.Sorted(maps.Keys(x.Has)) {
-		primaryDoesWithout := !x.Primary && slices.ContainsFunc(others, func(o Examination) bool {
-			has, reported := o.Has[need]
-			return o.Primary && (reported && !has || x.MayDifferFrom(o, need))
-		})
-		existsElsewhere := slices.ContainsFunc(others, func(o Examination) bool { return o.Has[need] && !x.MayDifferFrom(o, need) })
-		if !x.Has[need] && !primaryDoesWithout && existsElsewhere {
-			all = append(all, need)
-		}
-	}
-	return strings.Join(all, ", ")
 }
 
 // collationDifferences describes each collation of which the primary has another version.
@@ -155,8 +160,8 @@ func (hosts Hosts) environmentProblems(alias string) (all List) {
 		found := func(row problem.Typed[problem.AliasDetail], details ...string) problem.Problem {
 			return row.With(problem.AliasDetail{Alias: alias, Detail: strings.Join(details, "; ")}).At(h.Address)
 		}
-		if lacks := h.Examined.Lacks(examined); lacks != "" {
-			p := found(hostLacks, lacks)
+		if lacks := h.Examined.Lacks(primary, examined); lacks.Any() {
+			p := found(HostLacks, lacks.Reasons()).Because(lacks)
 			if !h.Examined.Primary {
 				p.Effect = problem.Doubts
 			}

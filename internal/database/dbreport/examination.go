@@ -39,6 +39,8 @@ type Examination struct {
 	// Has reports for each dependency of the data, such as "the locale de_DE.UTF-8", whether it is
 	// installed on the host.
 	Has map[string]bool `json:"has,omitempty"`
+	// Supplies are what the running server has for its clients.
+	Supplies Supplies `json:"supplies,omitzero"`
 	// Collations has the host's version of each collation that the data use.
 	Collations map[string]string `json:"collations,omitempty"`
 	// Slots are the replication slots. Each keeps the log until its consumer has read it.

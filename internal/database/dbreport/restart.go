@@ -23,6 +23,31 @@ type Member struct {
 	AwaitsReplica bool `json:"awaits_replica,omitempty"`
 	// Manual reports that the daemon cannot start this server.
 	Manual bool `json:"manual,omitempty"`
+	// Next is what its restart would bring into effect.
+	Next NextStart `json:"next,omitzero"`
+	// MayDiffer is the key may-differ of the host.
+	MayDiffer []string `json:"may_differ,omitempty"`
+}
+
+// NextStart describes a running server as it would be after a restart.
+type NextStart struct {
+	// Settings are those in its files, as they are written there.
+	Settings Settings `json:"settings,omitzero"`
+	// Changed are the names of the settings that wait for the restart.
+	Changed []string `json:"changed,omitempty"`
+	// Slots are the names of the logical replication slots of which a replica would get copies.
+	Slots []string `json:"slots,omitempty"`
+}
+
+// LacksChange describes the settings for which the primary waits for a restart, and in which the
+// files of a replica differ. It returns "" if none is known. After a move there, clients would not
+// have that change.
+func (all Members) LacksChange(replica Member) string {
+	p, _ := all.primary()
+	isChange := func(name string) bool {
+		return slices.Contains(p.Next.Changed, name) && !isListed(name, slices.Concat(p.MayDiffer, replica.MayDiffer))
+	}
+	return strings.Join(replica.Next.Settings.differences(p.Next.Settings, isChange), ", ")
 }
 
 // Members are all living data hosts.
@@ -90,10 +115,18 @@ func (all Members) Cost(m Member) string {
 	case p.Lowered != nil:
 		const text = "%s is lower than on the primary %s, which has to restart first. mrkmctl doctor has the steps"
 		return fmt.Sprintf(text, strings.Join(p.Lowered, ", "), p.Name)
-	case all.commitsNeed(m):
+	case all.commitsNeed(m) && !all.LeavesSyncGroup(m):
 		return fmt.Sprintf("no commit would be confirmed while %s restarts, because no other replica can confirm one", m.Name)
 	}
 	return ""
+}
+
+// LeavesSyncGroup reports whether a replica leaves the sync group for its restart, so that no commit
+// waits. For some seconds, commits then have fewer copies. Only a missing slot is worth that, because
+// without the restart the replica stays unfit to take over. strict forbids it.
+func (all Members) LeavesSyncGroup(m Member) bool {
+	p, _ := all.primary()
+	return all.commitsNeed(m) && len(m.Next.Slots) > 0 && !p.Strict
 }
 
 // CatchingUp returns a replica for which the restart of next should wait, and whether there is one: it follows,

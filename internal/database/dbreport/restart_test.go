@@ -62,3 +62,22 @@ func TestCatchingUp(t *testing.T) {
 		}
 	}
 }
+
+func TestLacksChange(t *testing.T) {
+	with := func(role Role, buffers, jit string) Member {
+		settings := Settings{Key: "1", Values: map[string]string{"shared_buffers": buffers, "jit": jit}}
+		return Member{Summary: Summary{Role: role}, Next: NextStart{Settings: settings}}
+	}
+	all := Members{with(RolePrimary, "1GB", "on")}
+	all[0].Next.Changed = []string{"shared_buffers"}
+	old := with(RoleReplica, "128MB", "on")
+	if got := all.LacksChange(old); got != "shared_buffers is 128MB (primary: 1GB)" {
+		t.Errorf("it lacks %q", got)
+	}
+	old.MayDiffer = []string{"shared_buffers"}
+	for name, m := range map[string]Member{"on purpose": old, "no part of the change": with(RoleReplica, "1GB", "off"), "not known": {}} {
+		if got := all.LacksChange(m); got != "" {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}

@@ -28,7 +28,7 @@ var (
 	})
 	FailsClients = Define[problem.AliasDetail](problem.Row{
 		Code: "fails-clients", Severity: problem.Warning, Clients: problem.SomeClients,
-		Explains: []problem.Code{PrimaryLacksRule.Code, hostLacks.Code},
+		Explains: []problem.Code{PrimaryLacksRule.Code, HostLacks.Code},
 		Title:    "{host} has taken over {alias}, and fails clients that the last primary served when it was last examined", Reason: "{detail}",
 		Remedy: "Correct that on {host}, and reload the server. To test that at once, run mrkmctl doctor. Or go back to a host that serves them: mrkmctl move {alias} HOST",
 	})
@@ -40,10 +40,14 @@ type RuleOfReplica struct{ Alias, Replica, Rule string }
 // MayDifferFrom reports whether one of two hosts exempts something from the comparison. Of "the library
 // pg_trgm", the last word counts. Option files of MySQL have names with dashes, too.
 func (x Examination) MayDifferFrom(other Examination, what string) bool {
+	return isListed(what, x.MayDiffer) || isListed(what, other.MayDiffer)
+}
+
+// isListed reports whether the key may-differ of one host names something.
+func isListed(what string, mayDiffer []string) bool {
 	normal := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "-", "_")) }
 	name := normal(what[strings.LastIndex(what, " ")+1:])
-	isIt := func(listed string) bool { return normal(listed) == name }
-	return slices.ContainsFunc(x.MayDiffer, isIt) || slices.ContainsFunc(other.MayDiffer, isIt)
+	return slices.ContainsFunc(mayDiffer, func(listed string) bool { return normal(listed) == name })
 }
 
 // RefusedRule returns an access rule by which another host admits a client that this host refuses, or "".
@@ -64,8 +68,15 @@ func (x Examination) Fails(primary Examination, replicas []Examination, hosts []
 	} else if rule != "" {
 		all = append(all, fmt.Sprintf("its %s refuses clients of the line %q", AccessFile, rule))
 	}
-	if lacks := x.Lacks(append(slices.Clip(replicas), primary)); lacks != "" {
-		all = append(all, "it lacks "+lacks)
+	for _, lack := range x.Lacks(primary, replicas) {
+		all = append(all, lack.Reason)
 	}
 	return strings.Join(all, ", and ")
+}
+
+// LacksOnlySlots reports whether this host fails clients, and would serve all with copies of the
+// primary's slots. The arguments are as for Fails.
+func (x Examination) LacksOnlySlots(primary Examination, replicas []Examination, hosts []netip.Addr) bool {
+	lacks := x.Lacks(primary, replicas)
+	return len(lacks) == 1 && lacksSlot.In(lacks) && x.RefusedRule(primary, hosts) == ""
 }

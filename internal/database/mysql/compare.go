@@ -9,7 +9,7 @@ import (
 	"murakumo/internal/database/dbreport"
 )
 
-// This file finds the settings that should be equal on all hosts, and what the accounts need of a host.
+// This file finds the settings that should be equal on all hosts, and what the clients need of a host.
 
 // mayDiffer reports whether hosts may have different values of a setting. The name is in the
 // dialect of MySQL 8.
@@ -18,9 +18,20 @@ var mayDiffer = regexp.MustCompile(strings.Join([]string{
 	`(dir|_file|_index|_directory|socket)$`, `^(log_error|log_basename|ssl_(ca|capath|cert|key|crl|crlpath))$`,
 	// The host's role in replication.
 	`^(server_id|gtid_domain_id|bind_address|log_bin|relay_log|ignore_db_dirs|replica_net_timeout)$`, `^(report|rpl_semi_sync|clone)(_|$)`,
-	// The size of the machine.
-	`^(innodb_buffer_pool_\w+|key_buffer_size)$`,
 }, "|")).MatchString
+
+// isSize reports whether a setting belongs into [dbreport.Settings.Sizes].
+var isSize = regexp.MustCompile(`^(innodb_buffer_pool_\w+|key_buffer_size)$`).MatchString
+
+// allSettings returns a row for each setting: its name, its value, whether the value is not free text,
+// and whether it was persisted.
+func (c *session) allSettings(ctx context.Context) ([][]string, error) {
+	_, rows, err := c.query(ctx, c.either(
+		"SELECT variable_name, global_value, variable_type <> 'VARCHAR', 0 FROM information_schema.system_variables WHERE variable_scope <> 'SESSION ONLY'",
+		`SELECT variable_name, variable_value, max_value <> '0' OR variable_value IN ('ON', 'OFF'), variable_name IN (SELECT variable_name FROM performance_schema.persisted_variables)
+		 FROM performance_schema.global_variables JOIN performance_schema.variables_info USING (variable_name)`))
+	return rows, err
+}
 
 // comparableSettings returns the settings that the option files name, with the running server's
 // values, and its plugins. Only the server knows which names are settings, and how values are
@@ -35,11 +46,7 @@ func (ex *examiner) comparableSettings(ctx context.Context, c *session) (dbrepor
 	for _, r := range requiredOf(c.maria, inOptionFile...) { // our option file overrides them
 		delete(named, synonyms.Replace(string(r.name)))
 	}
-	// The columns: name, value, whether the value is not free text, and whether it was persisted.
-	_, rows, err := c.query(ctx, c.either(
-		"SELECT variable_name, global_value, variable_type <> 'VARCHAR', 0 FROM information_schema.system_variables WHERE variable_scope <> 'SESSION ONLY'",
-		`SELECT variable_name, variable_value, max_value <> '0' OR variable_value IN ('ON', 'OFF'), variable_name IN (SELECT variable_name FROM performance_schema.persisted_variables)
-		 FROM performance_schema.global_variables JOIN performance_schema.variables_info USING (variable_name)`))
+	rows, err := c.allSettings(ctx)
 	if err != nil {
 		return dbreport.Settings{}, err
 	}
@@ -49,7 +56,7 @@ func (ex *examiner) comparableSettings(ctx context.Context, c *session) (dbrepor
 	for _, row := range rows {
 		name := strings.ToLower(row[0])
 		if same := synonyms.Replace(name); (named[same] || row[3] == "1") && !mayDiffer(same) {
-			all[name] = dbreport.Choice{Setting: dbreport.Setting{Value: row[1]}, Typed: row[2] == "1"}
+			all[name] = dbreport.Choice{Setting: dbreport.Setting{Value: row[1]}, Typed: row[2] == "1", IsSize: isSize(same)}
 		}
 	}
 	for _, row := range plugins {
@@ -88,3 +95,16 @@ const maxPlugins = 50
 
 // isPluginName reports whether a name may leave this host.
 var isPluginName = regexp.MustCompile(`^\w{1,64}$`).MatchString
+
+// connectionLimit returns [dbreport.Supplies.Limits], or nil if the server does not tell.
+func connectionLimit(ctx context.Context, c *session) map[string]dbreport.Limit {
+	connected, err := c.value(ctx, "SHOW GLOBAL STATUS LIKE 'Threads_connected'")
+	if err != nil {
+		return nil
+	}
+	allowed, err := c.value(ctx, "SELECT @@global.max_connections")
+	if err != nil {
+		return nil
+	}
+	return map[string]dbreport.Limit{"max_connections": {Allowed: number(allowed), Used: number(connected)}}
+}

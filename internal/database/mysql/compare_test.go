@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,6 +39,19 @@ func TestComparedSettings(t *testing.T) {
 		}
 	}
 	t.Log(got)
+	if l := x.Supplies.Limits["max_connections"]; l.Used == 0 || l.Allowed < l.Used {
+		t.Errorf("the limit of connections is %+v", l)
+	}
+
+	t.Log("a restart is for the settings that the server does not have yet")
+	if err := os.WriteFile(filepath.Join(s.StateDir, "conf.d", "own.cnf"), []byte(text+"key_buffer_size = 3M\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	next, err := s.NextStart(t.Context())
+	if _, hasSecret := next.Settings.Values["secret"]; err != nil || hasSecret ||
+		!slices.Equal(next.Changed, []string{"key_buffer_size"}) || next.Settings.Values["key_buffer_size"] != "3145728" {
+		t.Errorf("the next start has %+v, %v", next, err)
+	}
 }
 
 // TestLoginPlugins: a server that has the account of a client and lacks its plugin says so.

@@ -184,6 +184,7 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	}
 	if err == nil {
 		x.Has = loginPlugins(short, c)
+		x.Supplies.Limits = connectionLimit(short, c)
 	}
 	if short.Err() != nil {
 		return x, nil

@@ -226,21 +226,29 @@ func (p *process) stopUnit(ctx context.Context) error {
 	return err
 }
 
-// restartDue returns why the server needs a restart, or "". The server reads its option files only
-// when it starts, and does not report what it has read. So each file that is newer than the process
-// counts.
+// restartDue returns why the server needs a restart, or "".
 func (p *process) restartDue() (string, error) {
-	pid, ticks, running := strings.Cut(p.runID(), "-")
-	var now unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &now); err != nil || !running {
+	pid, changed, err := p.changedFiles(p.install.readOptions())
+	if err != nil || pid == 0 {
 		return "", err
 	}
+	return service.RestartReason(pid, changed, nil), nil
+}
+
+// changedFiles returns the operator's option files that are newer than the process of the server. The
+// server reads them only when it starts, and does not report what it has read. pid is 0 without a process.
+func (p *process) changedFiles(o options) (pid int, changed []string, err error) {
+	id, ticks, running := strings.Cut(p.runID(), "-")
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &now); err != nil || !running {
+		return 0, nil, err
+	}
 	started := time.Now().Add(time.Duration(number(ticks)+1)*tick - time.Duration(now.Nano()))
-	changed := slices.DeleteFunc(p.install.readOptions().files, func(file string) bool {
+	changed = slices.DeleteFunc(slices.Clone(o.files), func(file string) bool {
 		var x unix.Stat_t // tools can set the time of the content, but not the inode's
 		return file == p.install.optionFile || unix.Stat(file, &x) != nil || !time.Unix(x.Ctim.Unix()).After(started)
 	})
-	return service.RestartReason(int(number(pid)), changed), nil
+	return int(number(id)), changed, nil
 }
 
 // tick is the unit in which Linux reports the start time of a process.

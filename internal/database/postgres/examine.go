@@ -73,6 +73,9 @@ func (ex *examiner) examine(ctx context.Context) (x dbreport.Examination, err er
 	if err := ex.survey.addTo(ctx, c, &x); err != nil {
 		return x, err
 	}
+	if err := ex.addSupplies(ctx, c, &x); err != nil {
+		return x, err
+	}
 	x.RaiseAudit(ex.audits.Latest(ctx, ex.local.audited(), x.Primary, ex.opts.AliasLog()))
 	x.Slots, err = ex.slots(ctx, c)
 	if err != nil {

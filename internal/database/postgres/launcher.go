@@ -12,6 +12,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/service"
 	"murakumo/internal/host/systemd"
 )
@@ -77,7 +78,7 @@ func (la *launcher) start(ctx context.Context, primary string) error {
 	la.limits.forgetPrimary()
 	if err := la.slotInstaller.installPending(ctx); err != nil { // the start matters more than the slots
 		la.opts.Log.Warn("database: subscribers may stop after a takeover by this host",
-			"alias", la.opts.Alias, "error", err, "problem", slotUncopied.Code)
+			"alias", la.opts.Alias, "error", err, "problem", dbreport.HostLacks.Code)
 	}
 	if err := la.service().Start(ctx, la.background); err != nil {
 		return err

@@ -12,9 +12,8 @@ import (
 	"murakumo/internal/database/dbreport"
 )
 
-// This file finds what the databases need of their host: locales, collations and the libraries of
-// extensions. A replica applies the WAL without them, so only clients would notice, after a
-// takeover.
+// This file finds what the databases need of their host: locales, collations and libraries. A replica
+// applies the WAL without them, so only clients would notice, after a takeover.
 
 // needsSurvey finds what the databases need of their host.
 type needsSurvey struct {
@@ -28,11 +27,16 @@ type needsSurvey struct {
 const databasesQuery = `SELECT coalesce(json_agg(json_build_object('name', datname, 'locales', ARRAY[datcollate::text, datctype::text]) ORDER BY oid), '[]')::text
  FROM pg_database WHERE ` + allowsSessions
 
-// librariesQuery returns for the library of each function in C whether this host has the file.
+// librariesQuery returns for each library that a database loads whether this host has the file. These
+// are the libraries of functions in C, the output plugins of slots, and what the settings of roles and
+// databases load into each session.
 const librariesQuery = `SELECT coalesce(json_object_agg(library, EXISTS (
   SELECT FROM unnest(string_to_array(current_setting('dynamic_library_path'), ':') || '{$libdir,""}'::text[]) AS folder, unnest('{"",.so}'::text[]) AS ending
   WHERE (pg_stat_file(concat(replace(folder, '$libdir', installed), '/', library, ending), true)).size IS NOT NULL)), '{}')::text
- FROM (SELECT DISTINCT replace(probin, '$libdir/', '') AS library FROM pg_proc WHERE probin <> '') AS used,
+ FROM (SELECT DISTINCT replace(file, '$libdir/', '') AS library FROM (SELECT probin AS file FROM pg_proc
+   UNION ALL SELECT plugin::text FROM pg_replication_slots WHERE database = current_database() AND NOT temporary
+   UNION ALL SELECT btrim(entry, ' "') FROM pg_db_role_setting, unnest(setconfig) AS line,
+    unnest(string_to_array(substring(line FROM '^session_preload_libraries=(.*)'), ',')) AS entry) AS files WHERE file <> '') AS used,
   (SELECT setting AS installed FROM pg_config WHERE name = 'PKGLIBDIR') AS config`
 
 // collationsQuery returns the collations in use, with the version that this host has. The column
@@ -139,7 +143,7 @@ func (ns *needsSurvey) visit(ctx context.Context, name string, locales []string,
 	defer c.close()
 	for library, has := range libraries {
 		if isPlain(library) && len(v.has) < maxNeeds {
-			v.has["the library "+library] = has
+			v.has[libraryNeed(library)] = has
 		}
 	}
 	for _, collation := range collations[:min(len(collations), maxNeeds)] {

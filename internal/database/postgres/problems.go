@@ -106,12 +106,6 @@ var (
 		Title:  "the primary of {alias} lacks the replication slot {slot}, and its copy on {host} is lost",
 		Remedy: "Let its subscriber copy its tables again, as under \"Subscribers\" in /usr/share/doc/murakumo/databases/restore.md. Then " + dropSlot,
 	})
-	slotUncopied = dbreport.Define[ofSlot](problem.Row{
-		Code: "postgres-slot-uncopied", Severity: problem.Info, Spread: problem.Shared,
-		Title: "{alias} on {host} lacks the logical replication slot {slot}", Reason: "its subscriber would stop after a takeover",
-		Remedy: "A replica copies the slot when it restarts, with room in max_replication_slots and, before version 19, wal_level = logical. " +
-			"It restarts by itself when no client uses it. Otherwise stop it at a good time by its own unit, as with systemctl stop postgresql@17-main. The daemon starts it again.",
-	})
 )
 
 // The arguments of these rows.
@@ -201,10 +195,6 @@ func Compare(alias string, hosts dbreport.Hosts) []problem.Problem {
 				row = slotLost
 			}
 			all.Add(s.Idle && isCopy(s), row.With(slotOf(alias, s)).At(h.Address))
-		}
-		for _, s := range primary.Slots {
-			copied := slices.ContainsFunc(x.Slots, func(o dbreport.Slot) bool { return isCopy(o) && o.Name == s.Name })
-			all.Add(s.Logical && !copied, slotUncopied.With(slotOf(alias, s)).At(h.Address))
 		}
 	}
 	return all

@@ -214,24 +214,8 @@ func (s *Server) Choose(ctx context.Context, _ string) error {
 	return s.backup.choose(st.Timeline)
 }
 
-// Shutdown stops the server with a fast shutdown. It is part of [database.Restartable], as is
-// RestartDue.
+// Shutdown stops the server with a fast shutdown. It is part of [database.Restartable].
 func (s *Server) Shutdown(ctx context.Context) error { return s.process.stop(ctx, syscall.SIGINT) }
-
-// pendingQuery returns the settings that wait for a restart. Reading the files marks them in this
-// session, so they show before a reload, too.
-const pendingQuery = `SELECT count(*) FROM pg_file_settings; SELECT coalesce(string_agg(name, ' ' ORDER BY name), '') FROM pg_settings WHERE pending_restart`
-
-func (s *Server) RestartDue(ctx context.Context) (due string, err error) {
-	err = s.local.withSession(ctx, func(c *session) error {
-		row, err := c.values(ctx, 1, pendingQuery)
-		if err == nil {
-			due = service.RestartReason(c.server, strings.Fields(row[0]))
-		}
-		return err
-	})
-	return due, err
-}
 
 // Wait returns when the server has ended, or ctx is done.
 func (s *Server) Wait(ctx context.Context) { service.Wait(ctx, s.process.pid) }

@@ -90,13 +90,19 @@ var mayDiffer = regexp.MustCompile(strings.Join([]string{
 	`_(file|filename|directory|directories)$`, `^(cluster_name|listen_addresses)$`,
 	// What a host does in the replication.
 	`^(primary|recovery|max_standby|synchronous_standby|synchronized_standby)_`, `^(hot_standby_feedback|wal_keep_size)$`,
-	// How large the machine is.
-	`(_mem|_buffers)$`, `^(effective_cache_size|huge_pages)$`,
 }, "|")).MatchString
+
+// isSize reports whether a setting belongs into [dbreport.Settings.Sizes].
+var isSize = regexp.MustCompile(`(_mem|_buffers)$|^(effective_cache_size|huge_pages)$`).MatchString
 
 // compared returns the settings that should be the same on all hosts.
 func (f configFiles) compared(key string) dbreport.Settings {
-	all := f.chosen()
-	maps.DeleteFunc(all, func(name string, _ dbreport.Choice) bool { return mayDiffer(name) })
+	all := map[string]dbreport.Choice{}
+	for name, line := range f.chosen() {
+		if !mayDiffer(name) {
+			line.IsSize = isSize(name)
+			all[name] = line
+		}
+	}
 	return dbreport.NewSettings(key, all)
 }

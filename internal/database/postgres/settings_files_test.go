@@ -37,7 +37,7 @@ func TestComparedSettings(t *testing.T) {
 	}
 }
 
-// TestNeeds: the catalog names a locale and a library that only the host of the primary has.
+// TestNeeds: the catalog names a locale and libraries that only the host of the primary has.
 func TestNeeds(t *testing.T) {
 	t.Parallel()
 	s := newSingle(t)
@@ -46,6 +46,7 @@ func TestNeeds(t *testing.T) {
 	if _, err := app.row(t.Context(), `UPDATE pg_proc SET probin = '$libdir/gone' WHERE probin = '$libdir/dict_snowball'`); err != nil {
 		t.Fatal(err)
 	}
+	s.must(t, "CREATE ROLE audited", "ALTER ROLE audited SET session_preload_libraries = auto_explain, '$libdir/hook'")
 	_, err := app.row(t.Context(), `CREATE COLLATION german (provider = icu, locale = 'de'); CREATE TABLE words (w text COLLATE german)`)
 	if err != nil && !strings.Contains(err.Error(), "ICU is not supported") {
 		t.Fatal(err)
@@ -53,7 +54,7 @@ func TestNeeds(t *testing.T) {
 	sorts := func(x dbreport.Examination) bool { return err != nil || x.Collations["de"] != "" }
 	var x dbreport.Examination
 	lacks := func(need string) bool {
-		return x.Lacks([]dbreport.Examination{{Has: map[string]bool{need: true}}}) != ""
+		return x.Lacks(dbreport.Examination{Has: map[string]bool{need: true}}, nil).Any()
 	}
 	for range 20 { // on a busy machine, one examination does not reach all databases
 		if x = s.examined(t); sorts(x) && lacks("the library gone") && lacks("the locale xx_XX.UTF-8") {
@@ -64,7 +65,7 @@ func TestNeeds(t *testing.T) {
 	for need := range x.Has {
 		others.Has[need] = true
 	}
-	if got := x.Lacks([]dbreport.Examination{others}); got != "the library gone, the locale xx_XX.UTF-8" || !x.Has["the library plpgsql"] || !x.Has["the locale C"] || !sorts(x) {
+	if got := x.Lacks(others, nil).Reasons(); got != "it lacks the library gone, the library hook, the locale xx_XX.UTF-8" || !x.Has["the library plpgsql"] || !x.Has["the locale C"] || !sorts(x) {
 		t.Errorf("it lacks %q of %v, with the collations %v", got, x.Has, x.Collations)
 	}
 }

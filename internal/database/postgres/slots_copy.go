@@ -13,6 +13,7 @@ import (
 
 	"murakumo/internal/database"
 	"murakumo/internal/database/datadir"
+	"murakumo/internal/database/dbreport"
 	"murakumo/internal/database/service"
 )
 
@@ -278,7 +279,7 @@ func (sc *slotCopier) queueAll(ctx context.Context, from database.Source) {
 	}
 	if err != nil {
 		sc.opts.Log.Warn("database: could not read the logical replication slots of the primary",
-			"alias", sc.opts.Alias, "error", err, "problem", slotUncopied.Code)
+			"alias", sc.opts.Alias, "error", err, "problem", dbreport.HostLacks.Code)
 	}
 }
 
@@ -299,7 +300,7 @@ func (sc *slotCopier) requestRestart(ctx context.Context, c, p *session) error {
 	} else if len(fit) == 0 {
 		sc.restarts.record(due)
 		sc.opts.Log.Warn("database: this replica cannot have copies of logical replication slots: raise max_replication_slots, before version 19 set wal_level = logical, and restart PostgreSQL",
-			"alias", sc.opts.Alias, "problem", slotUncopied.Code)
+			"alias", sc.opts.Alias, "problem", dbreport.HostLacks.Code)
 		return nil
 	}
 	if err := sc.validator.expectStart(ctx, c); err != nil {

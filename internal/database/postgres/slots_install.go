@@ -48,8 +48,27 @@ func (si *slotInstaller) installable(
 	if err := errors.Join(err, err2, err3, err4); err != nil || !si.startsWithSlots(ctx, level) {
 		return nil, err
 	}
-	fit = map[string]slotFiles{}
-	free -= len(present)
+	return si.fitting(pending, free-len(present)), nil
+}
+
+// awaitingStart returns the names of the copies that a running replica would get with a restart. It
+// goes by the running settings, because it is called often, and installable starts programs.
+func (si *slotInstaller) awaitingStart(ctx context.Context, c *session) ([]string, error) {
+	pending := si.copies.clonePending()
+	if len(pending) == 0 {
+		return nil, nil
+	}
+	var free int
+	err := c.decode(ctx, "SELECT (current_setting('max_replication_slots')::int - count(*))::text FROM pg_replication_slots WHERE NOT temporary", &free)
+	if err != nil || !c.is(ctx, "pg_is_in_recovery()") {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(si.fitting(pending, free))), nil
+}
+
+// fitting returns the pending copies that can be installed, with room for a number of further slots.
+func (si *slotInstaller) fitting(pending map[string]slotFiles, free int) map[string]slotFiles {
+	fit := map[string]slotFiles{}
 	for _, name := range slices.Sorted(maps.Keys(pending)) {
 		f := pending[name]
 		isNameTaken := datadir.Exists(filepath.Join(si.data.Path, slotFile(name))) && !f.replaces
@@ -62,7 +81,7 @@ func (si *slotInstaller) installable(
 		}
 		fit[name] = f
 	}
-	return fit, nil
+	return fit
 }
 
 // installPending writes the pending copies into the data directory of a stopped server.

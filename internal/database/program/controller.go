@@ -6,6 +6,7 @@ import (
 
 	"murakumo/internal/core/problem"
 	"murakumo/internal/database"
+	"murakumo/internal/database/dbreport"
 )
 
 // Controller carries out the calls that docs/reference/program.md describes. It needs no state of its own.
@@ -47,6 +48,8 @@ type Builtin interface {
 	Problems() []problem.Problem
 	// OtherManager returns the fault of a server that another failover tool commands, or nil.
 	OtherManager(ctx context.Context) (problem.Faults, error)
+	// Describe adds to an examination what hosts compare. key is for [dbreport.NewSettings].
+	Describe(ctx context.Context, key string, x *dbreport.Examination) error
 	// FollowAnew is like Follow, but the server gets all data of the primary, even if it could resume where it was.
 	// It keeps the old ones until then, with oldHistory as their [Facts.HistoryID]; "": that is not known.
 	FollowAnew(ctx context.Context, primary netip.Addr) (oldHistory string, err error)

@@ -56,7 +56,7 @@ func (s *Server) Poll(ctx context.Context) (database.Status, error) {
 	}, err
 }
 
-// Examine reports the version and the mistakes of a running server, which nothing else shows.
+// Examine reports the version and the mistakes of a running server, and what hosts compare.
 func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	a, err := s.statusWithGrace(ctx)
 	x := dbreport.Examination{
@@ -73,6 +73,7 @@ func (s *Server) Examine(ctx context.Context) (dbreport.Examination, error) {
 	if b, ok := s.controller.(Builtin); ok && err == nil {
 		manager, _ := b.OtherManager(ctx) // a busy server may refuse this connection
 		x.Mistake = slices.Concat(x.Mistake, manager)
+		_ = b.Describe(ctx, s.Keys()[0], &x) // then nothing is compared
 	}
 	return x, err
 }

@@ -88,7 +88,7 @@ func usedNames(t *testing.T) (used names) {
 	if used.commands == nil || used.fields == nil || used.linesOfFile == nil {
 		t.Fatalf("the source has another form than this test reads: %+v", used)
 	}
-	used.commands = slices.Concat(used.commands, pollCommands, setManaged(requirements))
+	used.commands = slices.Concat(used.commands, pollCommands, setManaged(requirements), describeCommands())
 	slices.SortFunc(used.commands, slices.Compare)
 	used.commands = slices.CompactFunc(used.commands, slices.Equal)
 	return used
@@ -141,7 +141,7 @@ func literals(list []ast.Expr) (all []string) {
 
 // catalogName returns the name under which COMMAND INFO has a command.
 func catalogName(c command) string {
-	if slices.Contains([]string{"CONFIG", "CLIENT", "PUBSUB"}, c[0]) {
+	if slices.Contains([]string{"CONFIG", "CLIENT", "PUBSUB", "ACL"}, c[0]) {
 		return strings.ToLower(c[0] + "|" + c[1])
 	}
 	return strings.ToLower(c[0])

@@ -76,7 +76,7 @@ func prepare(t *testing.T, n int, settings ...string) (all []*redis) {
 		lines := append([]string{"port " + port, "bind " + h, "dir " + r.dir, "logfile " + r.dir + "/log", "requirepass secret", "repl-diskless-sync-delay 0", appendsAtOnce}, settings...)
 		ok(t, os.WriteFile(r.config, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 		r.Server = New(database.ServerOptions{ConfigFile: r.config, Alias: "cache", Self: addrs[i], Synchronous: 1, Log: r.log.Logger(), StateDir: t.TempDir(),
-			OtherHosts: func() []netip.Addr { return addrs }})
+			OtherHosts: func() []netip.Addr { return addrs }, Keys: func() []string { return []string{"key"} }})
 		t.Cleanup(r.kill)
 		all = append(all, r)
 	}

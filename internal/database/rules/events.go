@@ -141,7 +141,11 @@ type (
 	// ReplacementCanceled withdraws ReplacementOrdered, unless the takeover has begun.
 	ReplacementCanceled struct{}
 	// Restart orders a replica to restart its server, if the server still has this RunID.
-	Restart struct{ RunID string }
+	Restart struct {
+		RunID string
+		// LeavesSyncGroup makes it wait until no commit depends on it.
+		LeavesSyncGroup bool
+	}
 )
 
 // TaskDone is the event that ends the effect with the same TaskID.

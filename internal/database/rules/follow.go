@@ -48,6 +48,8 @@ func (s *step) checkReplication() {
 		s.queryHolder()
 	case !server.Up, server.RestartReason != "" && server.Streaming:
 		s.haltReplication()
+	case s.hasLeftForRestart():
+		s.shutDownReplica()
 	case s.mayGoOnWith(s.AsReplica.Topology) && !s.hasNewerLease() && !s.needsPrimary():
 		s.Wait.Why = ""
 	default:
@@ -267,16 +269,4 @@ func (s *step) joined(err error) {
 	s.Wait.Missing = nil
 	s.explainWait("")            // what kept it from following is over, although it may need a while to stream
 	s.retryAfter(connectTimeout) // a poll that shows it streaming ends the wait earlier
-}
-
-// restart shuts down a replica that streams from its primary, and checkReplication starts it again.
-// An order for another run of the server is outdated, or has been carried out.
-func (s *step) restart(ev Restart) {
-	isStreamingReplica := s.Phase == Replica && s.isIdle() && s.Server.Streaming
-	if isStreamingReplica && !s.env.Paused && s.Server.RunID == ev.RunID {
-		s.Server.Up = false
-		s.Server.Streaming = false
-		s.Data.ReplicationHalted = false
-		s.emit(Shutdown{TaskID: s.startTask(Stopping)})
-	}
 }

@@ -267,7 +267,7 @@ func (m *model) run(seed uint64, n, synchronous int) string {
 		case m.cast && m.chance(150):
 			m.leaveOut(i)
 		case m.restarts && m.hosts[i].state == running && m.chance(30):
-			m.advance(i, Restart{m.hosts[i].step.Server.RunID})
+			m.advance(i, Restart{RunID: m.hosts[i].step.Server.RunID, LeavesSyncGroup: i%2 == 1})
 		case seed&withCopies != 0 && m.chance(25):
 			m.deleteLog()
 		case seed&withCopies != 0 && m.chance(150):

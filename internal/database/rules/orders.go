@@ -27,6 +27,7 @@ type OrderState struct {
 	HasHaltedToYield         bool
 	// ReplaceAbove is [ReplacementOrdered.Above].
 	ReplaceAbove uint64
+	Restart      RestartOrder
 }
 
 // PromotionOrder lets a host take over once, even if it is reserved or behind. It ends with the
@@ -73,6 +74,9 @@ func (s *step) expirePromotion() {
 
 // endNeedlessOrders ends the orders that the result of this step has made needless.
 func (s *step) endNeedlessOrders() {
+	if s.isRestartOrderOver() {
+		s.Orders.Restart = RestartOrder{}
+	}
 	if s.Data.SystemID != "" {
 		s.Orders.Adopted = false
 	}

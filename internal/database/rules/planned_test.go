@@ -83,11 +83,41 @@ func TestRestartOnlyOnce(t *testing.T) {
 	s.RunID = "second"
 	n.step(Polled{s})
 	n.step(n.done(TaskDone{Err: errors.New("it fails")}))
-	n.expect("", Restart{"first"})
+	n.expect("", Restart{RunID: "first"})
 	n.at.Paused = true
-	n.expect("", Restart{"second"})
+	n.expect("", Restart{RunID: "second"})
 	n.at.Paused = false
-	n.expect("Shutdown", Restart{"second"})
-	n.expect("", Restart{"second"})
+	n.expect("Shutdown", Restart{RunID: "second"})
+	n.expect("", Restart{RunID: "second"})
 	n.expect("Kill HaltReplication", n.done(TaskDone{Err: context.DeadlineExceeded})) // it does not finish its shutdown
+}
+
+// TestRestartLeavesGroupFirst: a replica that commits need stops only when no group counts on it, and
+// asks for no group until it is back.
+func TestRestartLeavesGroupFirst(t *testing.T) {
+	n := newNode(t)
+	streaming := n.Server
+	streaming.RunID = "first"
+	n.step(Polled{streaming})
+	n.Task = Task{}
+	n.AsReplica.Topology = topologyOf(1, 3, 7, three)
+	n.expect("", Restart{RunID: "first", LeavesSyncGroup: true})
+	n.expect("", Restart{RunID: "first"}) // the command repeats itself when commits no longer wait for it
+	n.now = n.now.Add(followInterval)
+	n.expect("", nil)
+	if !n.LeavesSyncGroup(Config{}) {
+		t.Fatal("it does not ask for a group without it")
+	}
+	n.AsReplica.Topology = topologyOf(1, 3, 7, database.SyncGroup{Hosts: three.Hosts[1:], Acks: 1})
+	n.now = n.now.Add(followInterval)
+	n.expect("Shutdown", nil)
+	n.now = n.now.Add(leaveTimeout)
+	n.step(nil)
+	if !n.LeavesSyncGroup(Config{}) {
+		t.Error("commits may wait for a server that shuts down")
+	}
+	n.step(n.done(TaskDone{}))
+	if n.LeavesSyncGroup(Config{}) {
+		t.Error("it never confirms commits again")
+	}
 }

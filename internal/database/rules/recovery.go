@@ -38,9 +38,10 @@ func (s *step) mustKeepData(t Topology) bool { return t.CountsOn(s.cfg.Self) && 
 const awaitsRelease = "waits with the copy until no group counts on the present data"
 
 // LeavesSyncGroup reports whether this host asks the primary for a sync group without it, so that no commit
-// waits when the copy stops its server. With strict, they have to wait if no other replica is left.
+// waits when a copy or a restart stops its server. With strict, they have to wait if no other replica is left.
 func (s State) LeavesSyncGroup(cfg Config) bool {
-	return s.Recovery.RebuildOrdered && !s.InForce(cfg).Strict
+	isAboutToStop := s.Recovery.RebuildOrdered || s.Orders.Restart.isGiven()
+	return isAboutToStop && !s.InForce(cfg).Strict
 }
 
 // prepareRebuild continues with the newest topology after an operator's order. The order covers any

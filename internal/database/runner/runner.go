@@ -135,8 +135,8 @@ func (r *Runner) PrimaryAnnounced() { r.post(rules.PrimaryAnnounced{}) }
 // Rebuild makes this host copy the data of the primary.
 func (r *Runner) Rebuild() { r.post(rules.Rebuild{}) }
 
-// Restart restarts a replica whose server still has this run ID. The server must be [database.Restartable].
-func (r *Runner) Restart(runID string) { r.post(rules.Restart{RunID: runID}) }
+// Restart restarts a replica whose server still has the run ID of the order. The server must be [database.Restartable].
+func (r *Runner) Restart(order rules.Restart) { r.post(order) }
 
 // Order passes an operator's order to Step, and returns when State shows it or Run has ended. Once
 // the server has a status, that takes one step, which waits for nothing.

@@ -40,6 +40,8 @@ type comparer struct {
 type objections struct {
 	fails  string // see dbreport.Examination.Fails
 	closed string // why no other host could follow this host
+	// onlySlots: see dbreport.Examination.LacksOnlySlots.
+	onlySlots bool
 }
 
 func (c *comparer) objections() objections { return *cmp.Or(c.found.Load(), &objections{}) }
@@ -75,6 +77,7 @@ func (c *comparer) compare(ctx context.Context, own dbreport.Examination) {
 		others = nil
 	}
 	next.fails = own.Fails(c.reference, others, dataHosts)
+	next.onlySlots = own.LacksOnlySlots(c.reference, others, dataHosts)
 	if own.Primary && next.fails == "" { // from now on, a difference is no result of the takeover
 		c.forgetReference()
 	}
@@ -148,6 +151,8 @@ type Comparison struct {
 	Fails string `json:"fails,omitempty"`
 	// Unready reports that a takeover would probably fail there for another reason.
 	Unready bool `json:"unready,omitempty"`
+	// OnlySlots reports that Fails names nothing but logical slots, which a restart can bring.
+	OnlySlots bool `json:"only_slots,omitempty"`
 }
 
 // handleExamine examines the server now. It reports whether that has worked.
@@ -176,5 +181,5 @@ func (d *Databases) handleCompare(ctx context.Context, _ netip.Addr, alias strin
 	if s.Phase != rules.Replica {
 		return nil
 	}
-	return &Comparison{Fails: found.fails, Unready: found.closed != "" || s.Unready(db.runner.Config) != ""}
+	return &Comparison{Fails: found.fails, OnlySlots: found.onlySlots, Unready: found.closed != "" || s.Unready(db.runner.Config) != ""}
 }

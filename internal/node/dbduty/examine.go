@@ -76,7 +76,7 @@ func (e *examiner) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if !schedule.isDue(e.warnings(), time.Now()) && !e.awaitsRepair() {
+		if !schedule.isDue(e.warnings(), time.Now()) && !e.awaitsRepair() && !e.mayBeMended() {
 			continue
 		}
 		e.severed.Store(e.findSevered(ctx))

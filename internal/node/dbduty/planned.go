@@ -42,6 +42,8 @@ type RestartArgs struct {
 	Alias string `json:"alias"`
 	Run   string `json:"run,omitempty"`
 	User  string `json:"user,omitempty"`
+	// LeavesSyncGroup: see [rules.Restart]. Hosts of 0.12 are never asked for it, because they report no slots.
+	LeavesSyncGroup bool `json:"leaves_sync_group,omitempty"`
 }
 
 // handleCheckpoint returns how long a checkpoint took, 0 if there was none, or [runner.CheckpointFailed].
@@ -79,7 +81,7 @@ func (d *Databases) handleRestart(ctx context.Context, from netip.Addr, args Res
 	if restartable && args.Run != "" {
 		db.Log.Info("database: restarting the replica", "alias", db.name, "reason", db.restarts.restartDue(), "user", args.User, "peer", from)
 		db.restarts.record(from, args)
-		db.runner.Restart(args.Run)
+		db.runner.Restart(rules.Restart{RunID: args.Run, LeavesSyncGroup: args.LeavesSyncGroup})
 		return &dbreport.Member{}
 	}
 	m := dbreport.Member{Run: db.runner.State().Server.RunID, Manual: !restartable}
@@ -96,6 +98,10 @@ func (d *Databases) handleRestart(ctx context.Context, from netip.Addr, args Res
 	}
 	if server, ok := db.server.(lowerer); ok && m.Role == dbreport.RolePrimary {
 		m.Lowered = server.Lowered(ctx)
+	}
+	if server, ok := db.server.(forecaster); ok && !m.Down {
+		m.Next, _ = server.NextStart(ctx) // otherwise it is not known
+		m.MayDiffer = db.duty.Settings().Database.MayDiffer
 	}
 	return &m
 }
@@ -114,6 +120,11 @@ func (w *restartWatcher) record(from netip.Addr, args RestartArgs) {
 type lowerer interface {
 	// Lowered returns the limits that its files set lower than it has them.
 	Lowered(ctx context.Context) []string
+}
+
+// forecaster is a server that knows what its restart would bring into effect.
+type forecaster interface {
+	NextStart(ctx context.Context) (dbreport.NextStart, error)
 }
 
 // run queries what waits for a restart, until ctx is done.

@@ -55,6 +55,14 @@ func (e *examiner) awaitsRepair() bool {
 	return e.failed.Load() != nil && since != nil && time.Since(*since) < reexamineFor && hasRoom
 }
 
+// mayBeMended reports whether the server has restarted since a comparison has found that it goes last.
+// A restart brings slots, settings and modules. If that fails, the usual schedule counts.
+func (e *examiner) mayBeMended() bool {
+	found := e.examined.Load()
+	hasRestarted := found != nil && found.run != e.runner.State().Server.RunID
+	return hasRestarted && e.failed.Load() == nil && e.comparer.objection() != ""
+}
+
 // warnings returns the codes of those that only an examination ends. A server that is merely busy has none.
 func (e *examiner) warnings() (codes []problem.Code) {
 	found := e.examined.Load()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"murakumo/internal/cluster/call"
@@ -71,9 +72,8 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		case slices.Contains(restarted, m.Host), isPrimary && moved:
 			err = fmt.Errorf("%s still waits for a restart, for %s", m.Name, m.RestartDue)
 		case isPrimary:
-			control.Tell(ctx, control.Step{Alias: o.Alias, Text: "moves the primary from " + m.Name})
 			var move []control.Step
-			move, err = c.Moves.Move(ctx, control.Order{Alias: o.Alias}, user, begin)
+			move, err = c.movePrimary(ctx, o.Alias, all, m, user, begin)
 			if steps, moved = append(steps, move...), true; slices.ContainsFunc(move, func(s control.Step) bool { return s.Failed }) {
 				return steps, nil
 			}
@@ -94,6 +94,49 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		steps[len(steps)-1].Failed = true
 	}
 	return steps, nil
+}
+
+// movePrimary moves the primary to a replica that has the change for which it is to restart.
+func (c *Restarts) movePrimary(
+	ctx context.Context, alias string, all dbreport.Members, primary dbreport.Member, user string, begin time.Time,
+) ([]control.Step, error) {
+	to, refusal := c.successor(alias, all, primary)
+	if refusal != "" {
+		return nil, errors.New(refusal)
+	}
+	control.Tell(ctx, control.Step{Alias: alias, Text: "moves the primary from " + primary.Name})
+	return c.Moves.Move(ctx, control.Order{Alias: alias, To: to}, user, begin)
+}
+
+// successor returns the host to which the primary has to move, so that clients get its change. It
+// returns "" if any host will do, and a refusal if all that could take over lack the change.
+func (c *Restarts) successor(alias string, all dbreport.Members, primary dbreport.Member) (to, refusal string) {
+	var having []roster.Candidate
+	var lacking []string
+	s := c.Names.Service(alias)
+	for _, m := range all {
+		n, _ := s.Candidate(m.Host)
+		if m.Host == primary.Host || n.Readiness < roster.Doubtful {
+			continue
+		}
+		if lacks := all.LacksChange(m); lacks != "" {
+			lacking = append(lacking, "on "+m.Name+", "+lacks)
+		} else {
+			having = append(having, n)
+		}
+	}
+	switch {
+	case lacking == nil:
+		return "", ""
+	case having == nil:
+		return "", fmt.Sprintf("the next primary would lack the change of %s: %s. Make the same change on all hosts, "+
+			"because replication copies neither files nor ALTER SYSTEM. If hosts differ on purpose, list the setting under may-differ",
+			primary.Name, strings.Join(lacking, "; "))
+	}
+	readyFirst := func(a, b roster.Candidate) int {
+		return cmp.Or(cmp.Compare(b.Readiness, a.Readiness), cmp.Compare(a.Turn, b.Turn))
+	}
+	return slices.MinFunc(having, readyFirst).Address.String(), ""
 }
 
 // awaitNewcomers gives replicas that are joining the sync group a moment to do so. Otherwise a
@@ -164,6 +207,9 @@ func (c *Restarts) planRestart(ctx context.Context, alias string) (dbreport.Memb
 			if failing := c.Moves.AllFail(ctx, alias); failing != "" {
 				return refuse("no other host can take over from " + m.Name + ": " + failing)
 			}
+			if _, refusal := c.successor(alias, all, m); refusal != "" {
+				return refuse(refusal)
+			}
 		}
 	}
 	return all, nil
@@ -222,7 +268,7 @@ func (c *Restarts) awaitRestart(ctx context.Context, alias string, m dbreport.Me
 			return all, nil
 		default:
 			if fault = all.Cost(all[i]); fault == "" {
-				c.askRestart(ctx, m.Host, dbduty.RestartArgs{Alias: alias, Run: m.Run, User: user})
+				c.askRestart(ctx, m.Host, dbduty.RestartArgs{Alias: alias, Run: m.Run, User: user, LeavesSyncGroup: all.LeavesSyncGroup(all[i])})
 			}
 		}
 		if fault == "" {

@@ -64,6 +64,10 @@ type ServerFaults struct {
 	Login error
 	// LacksLibrary: its host lacks a library that the data need.
 	LacksLibrary bool
+	// LacksSlot: it has no copy of the logical slot, until it restarts. With NoRoomForSlot, it gets none.
+	LacksSlot, NoRoomForSlot bool
+	// HasChange: its files have a new value of shared_buffers.
+	HasChange bool
 	// FailsAudit: it has a table that a copy would empty.
 	FailsAudit bool
 	// NeedsRestart: it has a new setting. After the restart, it lags for CatchUpTakes.

@@ -79,6 +79,7 @@ type databaseStory struct {
 
 	reply     string // to the last order
 	replyTook time.Duration
+	ordered   time.Time // when the last order for the alias was given
 }
 
 func newDatabaseStory(t *testing.T, c *sim.Cluster) *databaseStory {

@@ -33,6 +33,7 @@ type commit struct {
 	offset    int // of its end
 	host, run int // of the server: the connection ends with that run
 	began     time.Time
+	waited    time.Duration // for its confirmation
 }
 
 // isIn reports whether a log has the transaction.
@@ -64,6 +65,7 @@ func (c *client) collect(host int, s *modelserver.Server) {
 	var waiting []commit
 	for _, w := range c.waiting {
 		if w.host == host && w.run == s.Run && w.offset <= s.Confirmed {
+			w.waited = time.Since(w.began)
 			c.confirmed = append(c.confirmed, w)
 		} else {
 			waiting = append(waiting, w)
@@ -103,6 +105,18 @@ func (d *Database) Confirmers(since time.Time) (hosts []netip.Addr) {
 		}
 	}
 	return hosts
+}
+
+// LongestWait returns the longest time that a confirmed commit has taken, of those that the client began since a time.
+func (d *Database) LongestWait(since time.Time) (longest time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, w := range d.client.confirmed {
+		if !w.began.Before(since) {
+			longest = max(longest, w.waited)
+		}
+	}
+	return longest
 }
 
 // TakeLost returns a line for each confirmed commit that a primary has lacked, and forgets them.

@@ -215,9 +215,32 @@ func (d *driver) RestartDue(context.Context) (what string, err error) {
 		if d.db.faults[d.host].NeedsRestart {
 			what = "a new setting"
 		}
+		if d.db.faults[d.host].getsSlot() {
+			what = "a copy of the slot feed"
+		}
 		return nil
 	})
 	return what, err
+}
+
+func (f ServerFaults) getsSlot() bool { return f.LacksSlot && !f.NoRoomForSlot }
+
+func (d *driver) NextStart(context.Context) (next dbreport.NextStart, err error) {
+	err = d.do(func() error {
+		faults := d.db.faults[d.host]
+		next.Settings = dbreport.Settings{Key: "1", Values: map[string]string{"shared_buffers": "128MB"}}
+		if faults.HasChange {
+			next.Settings.Values["shared_buffers"] = "1GB"
+		}
+		if faults.HasChange && faults.NeedsRestart {
+			next.Changed = []string{"shared_buffers"}
+		}
+		if faults.getsSlot() {
+			next.Slots = []string{"feed"}
+		}
+		return nil
+	})
+	return next, err
 }
 
 // shutdownTakes is longer than a primary waits for a silent member of its sync group.
@@ -232,6 +255,7 @@ func (d *driver) Shutdown(ctx context.Context) error {
 		}
 		f := &d.db.faults[d.host]
 		f.NeedsRestart, f.lagsUntil = false, end.Add(f.CatchUpTakes)
+		f.LacksSlot = f.LacksSlot && f.NoRoomForSlot
 		return nil
 	})
 }
@@ -313,6 +337,10 @@ func (d *driver) Examine(ctx context.Context) (x dbreport.Examination, err error
 		x = dbreport.Examination{
 			Version: "1", Primary: d.server().IsWritable(), Repairable: true, Durable: true,
 			Has: map[string]bool{"the library postgis": !faults.LacksLibrary}, Rules: hba.Rules{},
+		}
+		x.Supplies.Slots = []string{"feed"}
+		if faults.LacksSlot {
+			x.Supplies.Slots = []string{}
 		}
 		if !faults.RefusesClients {
 			x.Rules = hba.Rules{{Type: "host", Databases: []string{"all"}, Users: []string{"app"}, Address: "10.0.0.0/24"}}

@@ -143,6 +143,9 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	}},
 	{"the server of HOST fails checkpoints", serverFault(func(f *sim.ServerFaults) { f.FailsCheckpoints = true })},
 	{"the server of HOST lacks a library", serverFault(func(f *sim.ServerFaults) { f.LacksLibrary = true })},
+	{"the server of HOST lacks a slot", serverFault(func(f *sim.ServerFaults) { f.LacksSlot = true })},
+	{"the server of HOST has no room for a slot", serverFault(func(f *sim.ServerFaults) { f.NoRoomForSlot = true })},
+	{"the server of HOST gets a change", serverFault(func(f *sim.ServerFaults) { f.HasChange, f.NeedsRestart = true, true })},
 	{"the data of HOST fail the audit", serverFault(func(f *sim.ServerFaults) { f.FailsAudit = true })},
 	{"the server of HOST starts slowly", serverFault(func(f *sim.ServerFaults) { f.StartsSlowly = true })},
 	{"the server of HOST copies slowly", serverFault(func(f *sim.ServerFaults) { *f = sim.ServerFaults{CopiesSlowly: true} })},
@@ -222,6 +225,11 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"the reply took TIME at least", func(s *databaseStory, a arguments) {
 		if s.replyTook < a.time {
 			s.t.Fatalf("%s: it took %v", s.place, s.replyTook)
+		}
+	}},
+	{"meanwhile no commit has waited for TIME", func(s *databaseStory, a arguments) {
+		if longest := s.Database.LongestWait(s.ordered); longest >= a.time {
+			s.t.Fatalf("%s: one has waited for %v", s.place, longest)
 		}
 	}},
 	{"the reply came within TIME", func(s *databaseStory, a arguments) {
@@ -405,6 +413,7 @@ func aliasOrder(action control.Action) func(*databaseStory, arguments) {
 		if len(a.hosts) > 1 {
 			o.To = a.hosts[1].Addr.String()
 		}
+		s.ordered = time.Now()
 		s.command(func(ctx context.Context) ([]control.Step, error) { return a.hosts[0].Core().Orders.Order(ctx, o) })
 	}
 }
