@@ -204,7 +204,10 @@ func (c *Core) reloadGossip(_, next *config.Config) (commit, undo func(), err er
 	return change, nil, err
 }
 
-func (c *Core) reloadDuties(_, next *config.Config) (commit, undo func(), err error) {
+func (c *Core) reloadDuties(now, next *config.Config) (commit, undo func(), err error) {
+	if err := c.units.CheckChange(now, next); err != nil {
+		return nil, nil, err
+	}
 	commit = func() {
 		c.units.Apply(next)
 		c.duties.Apply(next)

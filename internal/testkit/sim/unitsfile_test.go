@@ -2,6 +2,7 @@ package sim_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -210,5 +211,31 @@ func TestFenceAddedWithoutWatchdog(t *testing.T) {
 		}
 		c.Hosts[0].Shutdown()
 		return c.Hosts[1]
+	})
+}
+
+// TestRenameWithUnits: the new name would start the units beside the active host.
+func TestRenameWithUnits(t *testing.T) {
+	oneActiveWith(t, func(c *sim.Cluster) { c.WithUnits(false) }, func(t *testing.T, c *sim.Cluster) *sim.Host {
+		reloadAs := func(h *sim.Host, name string, units []string) error {
+			h.Edit(func(cfg *config.Config) {
+				cfg.Aliases[0].Name, cfg.HealthChecks[0].Name, cfg.Duties[0].Name = name, name, name
+				cfg.Duties[0].Units = units
+			})
+			return h.Reload()
+		}
+		active, standby := c.Hosts[0], c.Hosts[1]
+		for _, h := range []*sim.Host{standby, active} {
+			if err := reloadAs(h, "db", sim.Units); err == nil || !strings.Contains(err.Error(), "cannot pass from mysql-server to db") {
+				t.Errorf("the reload of %v: %v", h.Addr, err)
+			}
+		}
+		c.Holds(20*time.Second, "the units run once", func() string { return runsOn(c, active) })
+		for _, h := range []*sim.Host{standby, active} {
+			if err := reloadAs(h, sim.Service, sim.Units); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return active
 	})
 }
