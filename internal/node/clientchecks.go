@@ -30,7 +30,8 @@ func (c *Core) addClientChecks(cfg *config.Config, probe clientcheck.Probe, insp
 		PassedElsewhere: c.tester.Passed, NoteSharedFault: c.duties.NoteSharedFault,
 	})
 	clientcheck.UnconfirmedRequest.Handle(c.Peers, c.observer.HandleUnconfirmed)
-	c.drains.ProvenChecks = c.observer.Proven
+	c.gate.ProvenChecks = c.observer.Proven
+	c.Orders.TryClientCheck = c.tester.Try
 	c.Local.ServedInSilence = c.tester.ServedInSilence
 	c.tester.Apply(cfg)
 	c.observer.Apply(cfg)

@@ -59,15 +59,19 @@ func (c *Core) addOrders(names *naming.Names) {
 		Gossip: c.gossip, Peers: c.Peers, Duties: c.duties, LocalDatabases: c.databases, Units: c.units,
 		Names: names, Survey: c.Survey, Local: c.Local, Nonces: nonces, Excluded: c.excluded,
 	}
+	c.gate = &orders.Gate{
+		View: c.View, Peers: c.Peers, LocalDatabases: c.databases, Clouds: c.clouds, Leases: c.leases,
+		Names: names, Survey: c.Survey, Local: c.Local,
+	}
 	c.moves = &orders.Moves{
 		Log: c.log, View: c.View, Config: c.config, State: c.state, Journal: c.journal, Peers: c.Peers,
 		Duties: c.duties, LocalDatabases: c.databases, Clouds: c.clouds, Names: names, Survey: c.Survey,
-		Keys: keys, Nonces: nonces, Holds: c.holds,
+		Keys: keys, Nonces: nonces, Holds: c.holds, Gate: c.gate,
 	}
 	c.drains = &orders.Drains{
 		Log: c.log, View: c.View, Config: c.config, State: c.state, Journal: c.journal, Peers: c.Peers,
 		Duties: c.duties, Units: c.units, Names: names, Survey: c.Survey, Local: c.Local,
-		Holds: c.holds, Moves: c.moves,
+		Holds: c.holds, Moves: c.moves, Gate: c.gate,
 	}
 	c.Databases = &dborders.Databases{
 		View: c.View, Config: c.config, State: c.state, Journal: c.journal, Gossip: c.gossip,
@@ -84,6 +88,7 @@ func (c *Core) addOrders(names *naming.Names) {
 		Restart: restarts.Restart, Replace: c.replacements.Replace,
 	}
 	c.Arbiter.HandleRequests()
+	c.gate.HandleRequests()
 	c.holds.HandleRequests()
 	c.moves.HandleRequests()
 	c.replacements.HandleRequests()

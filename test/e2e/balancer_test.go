@@ -76,7 +76,7 @@ func TestOutsideLoadBalancer(t *testing.T) {
 	two.db.kill()
 	c.wantMove(t, "the service dies", one, 1800*time.Millisecond)
 
-	t.Log(one.mrkmctl(t, "--drain")) // app has no other host, www has one
+	t.Log(one.mrkmctl(t, "--drain", "--force")) // app has no other host, www has one
 	awaitStatuses(t, "a drain", paths, map[*host]string{one: "200 200 503 503 404", two: "503 503 200 200 404"})
 	one.db.kill()
 	awaitStatuses(t, "the last service dies", paths[:2], map[*host]string{one: "200 503", two: "503 503"})
@@ -116,7 +116,7 @@ func TestStatusOfDatabase(t *testing.T) {
 		}
 	}
 	all[1].stopDaemon(t, 10*time.Second)
-	t.Log(all[2].mrkmctl(t, "--drain"))
+	t.Log(all[2].mrkmctl(t, "--drain", "--force"))
 	awaitStatuses(t, "no replica is left", paths, map[*host]string{all[0]: "200 200 200 200", all[2]: "503 503 503 503"})
 }
 

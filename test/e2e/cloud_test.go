@@ -99,7 +99,7 @@ func playCloud(t *testing.T, kind cloudtest.Kind) {
 
 	f.Set(cloudtest.Faults{ReadOnly: true})
 	one.says(t, "server-02 could not take "+address+" of web in the cloud", "--doctor")
-	one.says(t, "cannot take over web now", "--move", "web", two.name)
+	one.says(t, "nothing was moved: server-02 would probably fail clients of web", "--move", "web", two.name)
 	f.Set(cloudtest.Faults{})
 	one.mrkmctl(t, "--doctor")
 	two.tableShows(t, "Standby")

@@ -25,7 +25,8 @@ func TestVotersCannotWrite(t *testing.T) {
 	standby.limitFileSize(t, 0)
 	active.says(t, "no quorum ("+standby.name+" not voting, server-03 not voting)", "status")
 	active.says(t, "nothing was moved: "+active.name+" has no quorum", "move", "web", "--dry-run")
-	active.says(t, "STAYS HERE", "drain")
+	active.says(t, "STAYS HERE … nothing was drained", "drain")
+	active.says(t, "STAYS HERE", "drain", "--force")
 	hold(t, "the service outlasts its lease", 3*time.Second, func() string {
 		return either(o.holder() != active, "the address has left "+active.name)
 	})

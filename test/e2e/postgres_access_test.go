@@ -45,11 +45,11 @@ func TestPostgresAccess(t *testing.T) {
 	prints(third, client, "42 rows")
 
 	t.Log("planned work leaves the primary where it is")
-	prints(first, "mrkmctl move db pg-2 --dry-run", "pg-2 would fail clients of db")
-	prints(third, "mrkmctl move db", "pg-3 would fail clients")
+	prints(first, "mrkmctl move db pg-2 --dry-run", "pg-2 would fail clients")
+	prints(third, "mrkmctl move db", "would fail clients")
 	prints(first, "mrkmctl drain db --dry-run", "STAYS HERE")
 	first.sh(t, "echo shared_buffers = 17MB >>"+folder+"conf.d/test.conf")
-	prints(first, "mrkmctl restart db", "no other host can take over from pg-1: pg-2 would fail clients")
+	prints(first, "mrkmctl restart db", "would fail clients")
 	prints(first, "mrkmctl status", "pg-2 (not ready, replica")
 	if wrong := first.is("primary"); wrong != "" {
 		t.Fatal(wrong)
@@ -57,7 +57,7 @@ func TestPostgresAccess(t *testing.T) {
 	prints(third, client, "42 rows")
 
 	t.Log("a forced move locks the client out, and status names the cause")
-	prints(first, "mrkmctl move db pg-2 --force", "pg-2 FAILS CLIENTS")
+	prints(first, "mrkmctl move db pg-2 --force", "FORCED, although pg-2 would fail clients")
 	prints(third, client, "no pg_hba.conf entry")
 	prints(third, "mrkmctl status", `its pg_hba.conf refuses clients of the line "host all app 10.0.0.0/24"`)
 	settled(t, hosts)
@@ -66,7 +66,7 @@ func TestPostgresAccess(t *testing.T) {
 	prints(third, client, "42 rows")
 
 	t.Log("another line for the same clients is enough")
-	prints(second, "mrkmctl move db pg-3", "pg-3 would fail clients of db")
+	prints(second, "mrkmctl move db pg-3", "pg-3 would fail clients")
 	admit(third, "all all 10.0.0.0/8")
 	prints(second, "mrkmctl move db pg-3", "pg-3 is active")
 	prints(first, client, "42 rows")

@@ -97,12 +97,12 @@ func (d *databases) night(t *testing.T, h *host, disk *smallDisk) {
 	}
 	write(t, access, string(rules)+"local all all scram-sha256\n", 0o640)
 	wait(t, "--move refuses", settle, func() string { // the replica may only just be ready again, and until that no other host can take over
-		if out := d.data[0].mrkmctl(t, "--move", "db"); !strings.HasPrefix(out, "error: server-01 would not come back") || !strings.Contains(out, " of "+access+" is wrong") {
+		if out := d.data[0].mrkmctl(t, "--move", "db"); !strings.HasPrefix(out, "error: nothing was moved: server-01 would not come back") || !strings.Contains(out, " of "+access+" is wrong") {
 			return out
 		}
 		return ""
 	})
-	if out := d.data[0].mrkmctl(t, "--drain"); !strings.HasPrefix(out, "error: server-01 would not come back") || !strings.Contains(out, " of "+access+" is wrong") {
+	if out := d.data[0].mrkmctl(t, "--drain"); !strings.HasPrefix(out, "db: STAYS HERE: server-01 would not come back") || !strings.Contains(out, " of "+access+" is wrong") {
 		t.Errorf("--drain does not refuse: %s", out)
 	}
 	write(t, access, string(rules), 0o640)

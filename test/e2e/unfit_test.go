@@ -53,8 +53,9 @@ func TestMoveAvoidsStandbyWithoutBackend(t *testing.T) {
 	three.loseBackend(t)
 	order("move web", "would probably fail clients of web", one)
 	order("drain web", "would probably fail clients of web", one)
-	one.says(t, "moves to server-02 … CLIENTS MAY FAIL … would fail over to server-02", "drain", "--dry-run")
-	one.says(t, "server-02 is active … CLIENTS MAY FAIL", "move", "web", "server-02", "--force")
+	order("drain", "STAYS HERE … would probably fail clients of web", one)
+	one.says(t, "moves to server-02 … FORCED, although", "drain", "--force", "--dry-run")
+	one.says(t, "server-02 is active … FORCED, although", "move", "web", "server-02", "--force")
 }
 
 // TestOutageWithoutBackend: the active host and the next one lose the only backend. The advice

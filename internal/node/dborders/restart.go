@@ -47,13 +47,19 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		steps = append(steps, control.Step{Alias: o.Alias, Text: fmt.Sprintf(format, args...)})
 	}
 	c.awaitNewcomers(ctx, o.Alias)
-	all, err := c.planRestart(ctx, o.Alias)
+	all, err := c.planRestart(ctx, o)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(all.Due()) == 0:
 		say("no server waits for a restart")
 		return steps, nil
+	}
+	steps, withdraw, err := c.Moves.PassRestart(ctx, o, all)
+	defer withdraw()
+	switch {
+	case err != nil:
+		return nil, err
 	case o.DryRun:
 		for _, m := range all.Due() {
 			if m.Role == dbreport.RolePrimary {
@@ -72,8 +78,9 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		case slices.Contains(restarted, m.Host), isPrimary && moved:
 			err = fmt.Errorf("%s still waits for a restart, for %s", m.Name, m.RestartDue)
 		case isPrimary:
+			withdraw() // the replicas have restarted, and the move needs them
 			var move []control.Step
-			move, err = c.movePrimary(ctx, o.Alias, all, m, user, begin)
+			move, err = c.movePrimary(ctx, o, all, m, user, begin)
 			if steps, moved = append(steps, move...), true; slices.ContainsFunc(move, func(s control.Step) bool { return s.Failed }) {
 				return steps, nil
 			}
@@ -83,7 +90,7 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 			restarted = append(restarted, m.Host)
 		}
 		if err == nil {
-			all, err = c.awaitRestart(ctx, o.Alias, m, user)
+			all, err = c.awaitRestart(ctx, o, m, user)
 		}
 		if err == nil && !hasRun(all, m) { // some servers restart with a move
 			say("%s has restarted for %s", m.Name, m.RestartDue)
@@ -98,14 +105,14 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 
 // movePrimary moves the primary to a replica that has the change for which it is to restart.
 func (c *Restarts) movePrimary(
-	ctx context.Context, alias string, all dbreport.Members, primary dbreport.Member, user string, begin time.Time,
+	ctx context.Context, o control.Order, all dbreport.Members, primary dbreport.Member, user string, begin time.Time,
 ) ([]control.Step, error) {
-	to, refusal := c.successor(alias, all, primary)
-	if refusal != "" {
+	to, refusal := c.successor(o.Alias, all, primary)
+	if refusal != "" && !o.Force {
 		return nil, errors.New(refusal)
 	}
-	control.Tell(ctx, control.Step{Alias: alias, Text: "moves the primary from " + primary.Name})
-	return c.Moves.Move(ctx, control.Order{Alias: alias, To: to}, user, begin)
+	control.Tell(ctx, control.Step{Alias: o.Alias, Text: "moves the primary from " + primary.Name})
+	return c.Moves.Move(ctx, control.Order{Alias: o.Alias, To: to, Force: o.Force}, user, begin)
 }
 
 // successor returns the host to which the primary has to move, so that clients get its change. It
@@ -176,8 +183,9 @@ func (c *Restarts) awaitCatchUp(ctx context.Context, alias string, next dbreport
 	}
 }
 
-// planRestart returns the members of an alias, or why one of their restarts would do harm.
-func (c *Restarts) planRestart(ctx context.Context, alias string) (dbreport.Members, error) {
+// planRestart returns the members of an alias, or why none of them can restart now.
+func (c *Restarts) planRestart(ctx context.Context, o control.Order) (dbreport.Members, error) {
+	alias := o.Alias
 	refuse := func(why string) (dbreport.Members, error) {
 		return nil, control.Errorf(control.Conflict, "no server of %s was restarted: %s", alias, why)
 	}
@@ -196,17 +204,7 @@ func (c *Restarts) planRestart(ctx context.Context, alias string) (dbreport.Memb
 		return refuse(why + ". To see what each host does: mrkmctl why " + alias)
 	}
 	for _, m := range all.Due() {
-		if cost := all.Cost(m); cost != "" {
-			return refuse(cost)
-		}
-		// A replica that is not ready can be so because it waits for its restart.
-		if m.Role == dbreport.RolePrimary && len(s.Select(func(n roster.Candidate) bool { return n.Address != m.Host && n.Readiness >= roster.Doubtful })) == 0 {
-			return refuse("no other host can take over from " + m.Name)
-		}
-		if m.Role == dbreport.RolePrimary {
-			if failing := c.Moves.AllFail(ctx, alias); failing != "" {
-				return refuse("no other host can take over from " + m.Name + ": " + failing)
-			}
+		if m.Role == dbreport.RolePrimary && !o.Force {
 			if _, refusal := c.successor(alias, all, m); refusal != "" {
 				return refuse(refusal)
 			}
@@ -242,7 +240,8 @@ func hasRun(all dbreport.Members, m dbreport.Member) bool {
 
 // awaitRestart restarts a replica as soon as that costs nothing, or waits for a primary that has
 // moved. It returns the members when all follow again.
-func (c *Restarts) awaitRestart(ctx context.Context, alias string, m dbreport.Member, user string) (dbreport.Members, error) {
+func (c *Restarts) awaitRestart(ctx context.Context, o control.Order, m dbreport.Member, user string) (dbreport.Members, error) {
+	alias := o.Alias
 	ctx, cancel := context.WithTimeout(ctx, restartTime)
 	defer cancel()
 	told, working := "", time.Now()
@@ -267,7 +266,10 @@ func (c *Restarts) awaitRestart(ctx context.Context, alias string, m dbreport.Me
 			}
 			return all, nil
 		default:
-			if fault = all.Cost(all[i]); fault == "" {
+			if !o.Force {
+				fault = all.Cost(all[i])
+			}
+			if fault == "" {
 				c.askRestart(ctx, m.Host, dbduty.RestartArgs{Alias: alias, Run: m.Run, User: user, LeavesSyncGroup: all.LeavesSyncGroup(all[i])})
 			}
 		}

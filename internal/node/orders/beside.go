@@ -125,7 +125,7 @@ func (c *Moves) moveAway(ctx context.Context, alias, why string, targets checkTa
 func (c *Moves) moveForCheck(ctx context.Context, alias, why string, to netip.Addr, force bool) error {
 	c.Log.Warn("database: the check beside the primary fails; moving the primary", "alias", alias, "peer", to, "error", why, "problem", dbreport.PrimaryCheck.Code)
 	order := control.Order{Action: control.Move, Alias: alias, To: to.String(), Seconds: besideAgain.Seconds(), Force: force}
-	steps, err := c.Move(ctx, order, "the check of "+alias, time.Now())
+	steps, err := c.moveFor(ctx, order, mover{user: "the check of " + alias, begin: time.Now(), isUrgent: true})
 	if err != nil {
 		return err
 	}

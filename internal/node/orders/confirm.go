@@ -17,8 +17,12 @@ import (
 // an exclusive alias after a lease at most.
 const idleTime = 4 * time.Second
 
-func staysHere(alias string) control.Step {
-	return control.Step{Alias: alias, Text: "STAYS HERE: no other host can take over now. It moves as soon as one can", Failed: true}
+// staysHere begins each step about a service that a drain does not take from this host.
+const staysHere = "STAYS HERE: "
+
+// awaitsSuccessor is the step about a service that stays on a drained host.
+func awaitsSuccessor(alias string) control.Step {
+	return control.Step{Alias: alias, Text: staysHere + "no other host can take over now. It moves as soon as one can", Failed: true}
 }
 
 // confirm waits until a wanted node is active for an alias, and returns which one is. Without one, it waits for any other
@@ -33,7 +37,7 @@ func (c *Moves) confirm(ctx context.Context, name string, wanted catalog.Owner, 
 			switch {
 			case !n.IsAlive():
 			case idle && n.Role == roster.Active && n.Own:
-				return staysHere(name)
+				return awaitsSuccessor(name)
 			case n.Refused && n.Address == wanted:
 				return control.Step{Alias: name, Text: "NOT MOVED, because the arbiter does not let " + n.Label() + " become active: mrkmctl arbiter", Failed: true}
 			case n.Role == roster.Failed && n.Address == wanted:

@@ -38,7 +38,7 @@ func (c *Keys) refuseOrder(o control.Order) error {
 	switch {
 	case o.Action == control.Drain, o.Action == control.Undrain, o.Action == control.TestFence: // they change only this host
 		return nil
-	case o.Action == control.Ready, o.Action == control.ReadyToStop:
+	case o.Action == control.Ready, o.Action == control.ReadyToStop, o.Action == control.TryClientCheck:
 		return nil
 	case o.Action == control.Resume && isPausedHere: // it had the database once, and only it can end its own pause
 		return nil

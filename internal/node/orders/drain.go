@@ -14,7 +14,6 @@ import (
 	"murakumo/internal/core/cause"
 	"murakumo/internal/core/failover"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/lib/shell"
 	"murakumo/internal/node/duty"
 	"murakumo/internal/node/naming"
 	"murakumo/internal/node/unitduty"
@@ -37,23 +36,80 @@ type Drains struct {
 	Local   Local
 	Holds   *Holds
 	Moves   *Moves
-	// ProvenChecks returns the aliases whose client checks are known to be right.
-	ProvenChecks func() []string
+	Gate    *Gate
 
 	fenceTests fenceTests
 }
 
-// drain drains this host. If that is for all services, a step fails for each one that needs it.
+// drain takes this host out of one service, or of all, if the gate allows that. For all, it ends when the host may stop.
 func (c *Drains) drain(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
-	movesServer := !o.DryRun && c.hasStartedServer()
-	steps, err := c.drainNode(ctx, o, user, details)
-	if err == nil && o.Alias == "" {
-		if movesServer && !hasFailed(steps) {
-			c.awaitListeners(ctx)
-		}
-		steps = c.refuseStop(ctx, append(steps, c.refuseByClients(ctx)...))
+	begin := time.Now()
+	names, err := c.Names.OwnAliases(o.Alias)
+	if err != nil {
+		return nil, err
 	}
-	return steps, err
+	for _, name := range names {
+		if err := c.Holds.RefusePaused(name); err != nil {
+			return nil, err
+		}
+	}
+	w := plannedWork{action: control.Drain, host: c.View().Self(), alias: o.Alias, isDryRun: o.DryRun, isForced: o.Force}
+	w.compared = map[string]comparisons{}
+	for _, m := range c.Gate.leaving(ctx, w) {
+		w.compared[m.service.Name] = c.Moves.recheck(ctx, m.service.Name)
+	}
+	v := c.Gate.pass(ctx, w)
+	defer v.withdraw()
+	if len(v.refusals) > 0 {
+		return refusedDrain(o, v.refusals), nil
+	}
+	steps, withdrawn := c.describeStaying(names, v.moves)
+	steps = append(steps, v.warnings()...)
+	if o.DryRun {
+		return append(c.previewMoves(ctx, w, v.moves), steps...), nil
+	}
+	for _, m := range v.moves {
+		end, err := c.Moves.prepareDrain(ctx, w, m, user)
+		defer end()
+		if err != nil {
+			return nil, fmt.Errorf("nothing was drained: %w", err)
+		}
+	}
+	h := state.Hold{
+		Kind: cause.DrainOrder, Until: endAfter(o.Seconds), Why: "drained by " + user + details,
+		Withdrawn: withdrawn, ForTest: o.Action == control.TestFence,
+	}
+	if err := c.State.StoreHold(o.Alias, h, drainPatience); err != nil {
+		return nil, control.Errorf(control.Unavailable, "nothing was drained: %w. Repair the disk. mrkmctl move and systemctl stop murakumo work without it", err)
+	}
+	v.withdraw() // the hold takes its place
+	c.drained(ctx, o, string(cause.DrainOrder), "drained "+drainedPart(o)+details, withdrawn)
+	c.Holds.holdsChanged()
+	for _, name := range withdrawn {
+		if err := c.Duties.Release(ctx, name, failover.ReasonManual); err != nil {
+			return steps, err
+		}
+	}
+	steps = append(c.confirmMoves(ctx, v.moves, begin), steps...)
+	if !w.isStop() || hasFailed(steps) {
+		return steps, nil
+	}
+	if c.startsServer(v.moves) {
+		c.awaitListeners(ctx)
+	}
+	if o.Force {
+		return steps, nil
+	}
+	return append(steps, c.refuseStop(ctx, c.Gate.askClients(ctx))...), nil
+}
+
+// refusedDrain returns the steps of a drain that has not passed the gate.
+func refusedDrain(o control.Order, refusals []refusal) []control.Step {
+	steps := failedSteps(refusals)
+	if o.Action == control.Drain { // a test of the fence has its own last step
+		steps = append(steps, control.Step{Text: "nothing was drained. To drain all the same, add --force", Failed: true})
+	}
+	return steps
 }
 
 func (c *Drains) undrain(ctx context.Context, o control.Order) error {
@@ -83,90 +139,54 @@ func (c *Drains) drained(ctx context.Context, o control.Order, reason, text stri
 	c.Journal.Add(e)
 }
 
-// drainNode makes this node give up its duties, and take none.
-func (c *Drains) drainNode(ctx context.Context, o control.Order, user, details string) ([]control.Step, error) {
-	begin := time.Now()
-	names, err := c.Names.OwnAliases(o.Alias)
-	if err != nil {
-		return nil, err
-	}
-	h := state.Hold{Kind: cause.DrainOrder, Until: endAfter(o.Seconds), Why: "drained by " + user + details, ForTest: o.Action == control.TestFence}
-	var steps []control.Step
-	moving := map[int]string{} // the steps that have to be confirmed
+// describeStaying returns a step for each service that a drain does not move. withdrawn are the
+// names without one active host that this host leaves.
+func (c *Drains) describeStaying(names []string, moves []move) (steps []control.Step, withdrawn []string) {
 	for _, name := range names {
-		if err := c.Holds.RefusePaused(name); err != nil {
-			return nil, err
-		}
 		say := func(format string, args ...any) {
 			steps = append(steps, control.Step{Alias: name, Text: fmt.Sprintf(format, args...)})
 		}
-		var found comparisons
-		if me, _ := c.Names.Service(name).Candidate(c.View().Self()); me.HasDuty() {
-			found = c.Moves.recheck(ctx, name)
-		}
 		s := c.Names.Service(name)
 		me, _ := s.Candidate(c.View().Self())
-		served := slices.ContainsFunc(s.Candidates, func(n roster.Candidate) bool { return !n.Own && n.IsActive() })
+		isServed := slices.ContainsFunc(s.Candidates, func(n roster.Candidate) bool { return !n.Own && n.IsActive() })
 		next, hasNext := s.Standby()
-		switch single := me.Form == roster.Single; {
-		case !single && !served && (!hasNext || next.Own):
+		switch isSingle := me.Form == roster.Single; {
+		case slices.ContainsFunc(moves, func(m move) bool { return m.service.Name == name }):
+		case !isSingle && !isServed && (!hasNext || next.Own):
 			say("stays as it is: no other host serves it")
-		case !single:
-			h.Withdrawn = append(h.Withdrawn, name)
+		case !isSingle:
+			withdrawn = append(withdrawn, name)
 			say("this host gets no more clients; those that have cached its address can come for %.0f s more", me.TTL.Seconds())
-		case me.Follows && me.HasDuty():
-			steps = append(steps, control.Step{Alias: name, Text: "STAYS HERE: it follows the primary of another tool. Switch over with that tool, and run this command again", Failed: true})
 		case me.Follows:
 			say("follows the primary of another tool, also to this host: keep that tool from choosing it")
-		case !me.HasDuty():
-			say("this host does not take it over")
-		case !hasNext:
-			steps = append(steps, staysHere(name))
-			if failing := c.Moves.failing(name, found); failing != "" {
-				say("%s. Correct that, or run: mrkmctl move %s HOST --force", failing, shell.Word(name))
-			}
-		case o.DryRun:
-			to, waits := c.Moves.preview(ctx, s, me.Address, next.Address, false)
-			say("moves to %s%s", c.Names.Label(to), waits)
 		default:
-			moving[len(steps)] = name
-			say("moves to %s", next.Label())
+			say("this host does not take it over")
 		}
 	}
-	if o.DryRun {
-		return steps, nil
-	}
-	for _, name := range moving {
-		if loss := c.Moves.ownLoss(ctx, name); loss != "" {
-			return nil, control.Errorf(control.Conflict, "%s would not come back as a replica of %s, so nothing was drained: %s. To take it out all the same, run systemctl stop murakumo", c.Names.Label(c.View().Self()), name, loss)
+	return steps, withdrawn
+}
+
+// previewMoves returns a step for each move of a dry run.
+func (c *Drains) previewMoves(ctx context.Context, w plannedWork, moves []move) (steps []control.Step) {
+	for _, m := range moves {
+		step := awaitsSuccessor(m.service.Name)
+		if m.hasTarget() {
+			step = control.Step{Alias: m.service.Name, Text: "moves to " + c.Moves.preview(ctx, w, m)}
 		}
+		steps = append(steps, step)
 	}
-	for _, name := range moving {
-		s, self := c.Names.Service(name), c.View().Self()
-		next, _ := s.Standby()
-		to, err := c.Moves.prepare(ctx, s, self, next.Address, preparation{limit: prepareTime})
-		if err != nil {
-			return nil, fmt.Errorf("nothing was drained: %w", err)
+	return steps
+}
+
+// confirmMoves waits for the moves of a drain that is stored, and returns their results.
+func (c *Drains) confirmMoves(ctx context.Context, moves []move, begin time.Time) (steps []control.Step) {
+	for _, m := range moves {
+		if !m.hasTarget() {
+			steps = append(steps, awaitsSuccessor(m.service.Name))
+			continue
 		}
-		if to != next.Address { // a later replica would go first
-			others := bystanders(s, self, to)
-			defer c.Moves.endMove(ctx, s, to, others)
-			_ = c.Holds.SendAll(ctx, others, heldForMove(name, user, to)) // one that does not respond takes nothing over
-		}
+		steps = append(steps, c.Moves.confirm(ctx, m.service.Name, catalog.Owner{}, begin))
+		steps = append(steps, c.Moves.unstopped(ctx, m.service.Name)...)
 	}
-	if err := c.State.StoreHold(o.Alias, h, drainPatience); err != nil {
-		return nil, control.Errorf(control.Unavailable, "nothing was drained: %w. Repair the disk. mrkmctl move and systemctl stop murakumo work without it", err)
-	}
-	c.drained(ctx, o, string(cause.DrainOrder), "drained "+drainedPart(o)+details, h.Withdrawn)
-	c.Holds.holdsChanged()
-	for _, name := range h.Withdrawn {
-		if err := c.Duties.Release(ctx, name, failover.ReasonManual); err != nil {
-			return steps, err
-		}
-	}
-	for i, name := range moving {
-		steps[i] = c.Moves.confirm(ctx, name, catalog.Owner{}, begin)
-		steps = append(steps, c.Moves.unstopped(ctx, name)...)
-	}
-	return steps, nil
+	return steps
 }

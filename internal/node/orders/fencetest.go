@@ -118,7 +118,7 @@ func (c *Drains) starveWatchdog(ctx context.Context) ([]control.Step, error) {
 
 // whyStay returns why this host must not be reset now, or nil.
 func (c *Drains) whyStay(ctx context.Context) error {
-	if refusals := c.refuseStop(ctx, nil); len(refusals) > 0 {
+	if refusals := c.refuseStop(ctx, evidence{}); len(refusals) > 0 {
 		return errors.New(refusals[0].Text)
 	}
 	if _, isDrained := c.wholeDrain(); !isDrained {

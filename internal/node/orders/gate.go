@@ -1,87 +1,206 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
-	"murakumo/internal/config"
+	"murakumo/internal/cluster/call"
+	"murakumo/internal/cluster/exclusive"
+	"murakumo/internal/core/catalog"
 	"murakumo/internal/core/roster"
+	"murakumo/internal/lib/shell"
+	"murakumo/internal/node/cloudduty"
+	"murakumo/internal/node/dbduty"
+	"murakumo/internal/node/naming"
 	"murakumo/internal/report/control"
 	"murakumo/internal/report/doctor"
 )
 
-// A drain asks again after gatePause until gateTime is over: a request can get lost, and replicas
-// need a moment to follow the primary that the drain has made.
+// Gate is what planned work passes before anything stops. It announces the work, collects fresh
+// replies, lets [judge] decide, and withdraws the intent after a refusal. Each command announces
+// before it asks. So of two commands at the same time, at least one sees the other.
+type Gate struct {
+	View           func() *catalog.View
+	Peers          *call.Peers
+	LocalDatabases *dbduty.Databases
+	Clouds         *cloudduty.Clouds
+	Leases         *exclusive.Leases
+	Names          *naming.Names
+	Survey         Survey
+	Local          Local
+	// ProvenChecks returns the aliases whose client checks are known to be right.
+	ProvenChecks func() []string
+}
+
+// The gate asks again after gatePause until gateTime is over: a request can get lost, another command
+// can give way, and replicas need a moment to follow a new primary.
 const gateTime, gatePause = 3 * time.Second, 500 * time.Millisecond
 
-// listenerTime is enough for two checks of a backend at the default check-interval.
-const listenerTime = 15 * time.Second
+// verdict is the result of the gate. Its caller has to call withdraw when the work has its effect.
+type verdict struct {
+	moves []move
+	// refusals keep the work from beginning. overridden would do that without force.
+	refusals, overridden []refusal
+	withdraw             func()
+}
 
-// doNotStop begins each refusal.
-const doNotStop = "DO NOT STOP THIS HOST: "
-
-// refuseStop adds a failed step for each service that needs this host, so that `drain && reboot`
-// ends here. Call it after the drain is stored: of two hosts that are drained at the same time,
-// at least one then sees the drain of the other.
-func (c *Drains) refuseStop(ctx context.Context, steps []control.Step) []control.Step {
-	limit := gateTime
-	if hasFailed(steps) {
-		limit = 0
+// add adds a reason against some work.
+func (v *verdict) add(w plannedWork, r refusal) {
+	if w.overrides(r) {
+		v.overridden = append(v.overridden, r)
+	} else {
+		v.refusals = append(v.refusals, r)
 	}
-	judge := func(a doctor.Assessment) []control.Step { return refusalsOf(a, steps) }
-	return append(steps, c.awaitGate(ctx, limit, judge, func([]control.Step) {})...)
 }
 
-// hasStartedServer reports whether this host is active for a service whose takeover starts a server.
-func (c *Drains) hasStartedServer() bool {
-	return slices.ContainsFunc(c.Config().Duties, func(d config.Duty) bool {
-		me, _ := c.Names.Service(d.Name).Candidate(c.View().Self())
-		return me.HasDuty() && d.StartsSomething()
-	})
+// warnings returns a step for each refusal that force overrides.
+func (v verdict) warnings() (steps []control.Step) {
+	for _, r := range v.overridden {
+		steps = append(steps, control.Step{Alias: r.alias, Text: "FORCED, although " + r.text})
+	}
+	return steps
 }
 
-// awaitListeners lets listeners with fixed backends find a server that a drain has just started on another host.
-func (c *Drains) awaitListeners(ctx context.Context) {
-	judge := func(a doctor.Assessment) (open []control.Step) {
-		for _, o := range a.Needing(a.Own()) {
-			if o.Service == "" {
-				open = append(open, control.Step{Text: o.Subject() + " " + o.Text})
-			}
+// err returns the refusals as one error, or nil. It ends with some advice if force would override them.
+func (v verdict) err(howToForce string) error {
+	if len(v.refusals) == 0 {
+		return nil
+	}
+	var texts []string
+	for _, r := range v.refusals {
+		texts = append(texts, strings.TrimSuffix(r.text, "."))
+	}
+	text := strings.Join(texts, ". Besides, ")
+	if !slices.ContainsFunc(v.refusals, func(r refusal) bool { return r.kind == noTarget }) {
+		text += ". " + howToForce
+	}
+	return control.Errorf(control.Conflict, "%s", text)
+}
+
+// onlyMove returns the move of a single service, if it may begin.
+func (v verdict) onlyMove(alias string) (move, error) {
+	if len(v.moves) == 0 {
+		return move{}, control.Errorf(control.Conflict, "%s has left its host meanwhile", alias)
+	}
+	m := v.moves[0]
+	return m, v.err(fmt.Sprintf("To move all the same: mrkmctl move %s %s --force", shell.Word(alias), shell.Word(m.to.Label())))
+}
+
+// pass judges some work. The intent stays announced if the work may begin.
+func (g *Gate) pass(ctx context.Context, w plannedWork) verdict {
+	end := time.Now().Add(gateTime)
+	for {
+		withdraw := g.announce(w)
+		e := g.collect(ctx, w, end)
+		for _, m := range g.leaving(ctx, w) {
+			m.to = w.successor(e.Assessment, m)
+			e.moves = append(e.moves, m)
 		}
-		return open
-	}
-	if len(judge(c.Survey.Assess(ctx))) > 0 {
-		c.awaitGate(ctx, listenerTime, judge, tellWaiting(ctx))
+		g.try(ctx, w, e.Assessment, e.moves)
+		v := verdict{moves: e.moves, withdraw: withdraw}
+		for _, r := range judge(w, e) {
+			v.add(w, r)
+		}
+		if ctx.Err() != nil && !w.isForced { // a trial that was cut short has found nothing
+			v.refusals = []refusal{{alias: w.alias, text: "the command has ended before all hosts had answered"}}
+		}
+		if len(v.refusals) == 0 {
+			return v
+		}
+		withdraw()
+		mayChange := w.isStop() || len(w.rivals(e.Assessment)) > 0
+		// Two commands that have refused each other must not come back at the same time.
+		if !mayChange || time.Now().After(end) || !sleep(ctx, gatePause/2+rand.N(gatePause)) {
+			return v
+		}
 	}
 }
 
-// refuseByClients returns the refusals that follow from the client checks of this host's services.
-func (c *Drains) refuseByClients(ctx context.Context) []control.Step {
-	return append(c.refuseLostVIPs(), c.confirmByClients(ctx)...)
+// announce publishes the intents of some work, unless that is a dry run.
+func (g *Gate) announce(w plannedWork) (withdraw func()) {
+	var ends []func()
+	for _, intent := range w.intents() {
+		if !w.isDryRun {
+			ends = append(ends, g.Local.Announce(intent, 0))
+		}
+	}
+	return func() {
+		for _, end := range ends {
+			end()
+		}
+	}
 }
 
-// awaitSpare is the order ReadyToStop: the gate of a drain, without the drain.
-func (c *Drains) awaitSpare(ctx context.Context, o control.Order) []control.Step {
-	judge := func(a doctor.Assessment) []control.Step {
-		return append(refusalsOf(a, nil), c.refuseByClients(ctx)...)
+// collect returns fresh replies of all hosts. Until a time, it waits for hosts that have not answered,
+// unless the work begins whatever they say.
+func (g *Gate) collect(ctx context.Context, w plannedWork, until time.Time) (e evidence) {
+	begin := time.Now()
+	isPatient := !w.isUrgent && !w.isForced
+	if w.isStop() && isPatient {
+		e = g.askClients(ctx)
 	}
-	if refusals := c.awaitGate(ctx, o.Limit(), judge, tellWaiting(ctx)); len(refusals) > 0 {
-		return refusals
+	for {
+		e.Assessment = g.Survey.AssessSince(ctx, begin)
+		if e.HaveAllAnswered() || !isPatient || time.Now().After(until) || !sleep(ctx, gatePause) {
+			return e
+		}
 	}
-	return []control.Step{{Text: "the cluster can do without this host"}}
 }
 
-// awaitGate looks at the cluster until judge has no objection, or the limit is over. It returns the
+// leaving returns a move without a target for each service that some work takes from its active host.
+func (g *Gate) leaving(ctx context.Context, w plannedWork) (all []move) {
+	aliases := []string{w.alias}
+	if w.isStop() {
+		aliases, _ = g.Names.OwnAliases("") // it cannot fail without a name
+	}
+	for _, alias := range aliases {
+		s := g.Names.ServiceAt(alias, cmp.Or(w.target, w.host))
+		if w.isDryRun {
+			s = g.asIfAdmitted(ctx, s, w.target)
+		}
+		if from, _ := s.Candidate(w.host); from.Form == roster.Single && from.HasDuty() {
+			all = append(all, move{service: s, from: from})
+		}
+	}
+	return all
+}
+
+// sleep waits for a time, and reports whether ctx has allowed that.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// failedSteps returns a failed step for each refusal of a drain or a stop.
+func failedSteps(refusals []refusal) (steps []control.Step) {
+	for _, r := range refusals {
+		alarm := staysHere
+		if r.kind == needsHost {
+			alarm = doNotStop
+		}
+		steps = append(steps, control.Step{Alias: r.alias, Text: alarm + r.text, Failed: true})
+	}
+	return steps
+}
+
+// await looks at the cluster until objections returns none, or the limit is over. It returns the
 // last objections, and passes the earlier ones to tell. A host that does not answer delays it for gateTime at most.
-func (c *Drains) awaitGate(
-	ctx context.Context, limit time.Duration, judge func(doctor.Assessment) []control.Step, tell func([]control.Step),
+func (g *Gate) await(
+	ctx context.Context, limit time.Duration, objections func(doctor.Assessment) []control.Step, tell func([]control.Step),
 ) []control.Step {
 	begin := time.Now()
 	for objected := begin; ; {
-		a := c.Survey.AssessSince(ctx, begin)
-		open := judge(a)
+		a := g.Survey.AssessSince(ctx, begin)
+		open := objections(a)
 		if len(open) > 0 {
 			objected = time.Now()
 		}
@@ -90,39 +209,8 @@ func (c *Drains) awaitGate(
 			return open
 		}
 		tell(open)
-		select {
-		case <-time.After(gatePause):
-		case <-ctx.Done():
+		if !sleep(ctx, gatePause) {
 			return open
 		}
 	}
-}
-
-// refusalsOf returns why the own host must not stop, apart from what the steps of its drain say already.
-func refusalsOf(a doctor.Assessment, steps []control.Step) (refusals []control.Step) {
-	for _, h := range a.Unasked(a.Own()) {
-		text := doNotStop + "could not ask " + h.Label() + " what its services need. Run this command again when it responds"
-		refusals = append(refusals, control.Step{Text: text, Failed: true})
-	}
-	for _, o := range a.Needing(a.Own()) {
-		saysSo := o.Outcome == roster.NoHost.String() && o.Listener == "" && slices.Contains(steps, staysHere(o.Service))
-		if !saysSo {
-			text := doNotStop + "without it, " + o.Subject() + " " + o.Text
-			refusals = append(refusals, control.Step{Alias: o.Service, Text: text, Failed: true})
-		}
-	}
-	return refusals
-}
-
-// refuseLostVIPs returns a failed step for each service with a client check that lacks a virtual IP without this host.
-// That check cannot show it: standbys with the same wrong address pass their tests, and no client goes there.
-func (c *Drains) refuseLostVIPs() (refusals []control.Step) {
-	for _, alias := range c.ProvenChecks() {
-		for _, lost := range c.Names.Service(alias).LostVIPs(c.View().Self()) {
-			text := fmt.Sprintf("%s%s has the virtual IP %v in the file of this host, and not in that of %s. "+
-				"If clients use it, add it there. Otherwise remove it here. Then reload", doNotStop, alias, lost.Address, lost.Next.Label())
-			refusals = append(refusals, control.Step{Alias: alias, Text: text, Failed: true})
-		}
-	}
-	return refusals
 }

@@ -1,9 +1,7 @@
 package orders
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -11,9 +9,7 @@ import (
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/roster"
-	"murakumo/internal/lib/shell"
 	"murakumo/internal/node/clientcheck"
-	"murakumo/internal/report/control"
 )
 
 // This file lets a drain wait for the client checks at the hosts that serve without it. Nothing has
@@ -26,22 +22,21 @@ type unconfirmed struct {
 	failure string // "": no test has ended
 }
 
-// confirmByClients returns a failed step for each such service of this host.
-func (c *Drains) confirmByClients(ctx context.Context) (refusals []control.Step) {
-	for _, u := range c.awaitClientChecks(ctx) {
-		text := fmt.Sprintf("%sthe client-check of %s has not succeeded at %s: %s. If it works here, run mrkmctl undrain, then mrkmctl move %s %s",
-			doNotStop, u.alias, c.Names.Label(u.active), cmp.Or(u.failure, "no test has ended"), shell.Word(u.alias), shell.Word(c.Names.Label(c.View().Self())))
-		refusals = append(refusals, control.Step{Alias: u.alias, Text: text, Failed: true})
+// askClients returns the evidence from the client checks of this host's services.
+func (g *Gate) askClients(ctx context.Context) (e evidence) {
+	e.unconfirmed = g.awaitClientChecks(ctx)
+	for _, alias := range g.ProvenChecks() {
+		e.proven = append(e.proven, g.Names.Service(alias))
 	}
-	return refusals
+	return e
 }
 
 // awaitClientChecks waits as long as a move may take. Once a test fails, it waits only gateTime
 // more: clients fail, too, so the operator has to know soon.
-func (c *Drains) awaitClientChecks(ctx context.Context) []unconfirmed {
+func (g *Gate) awaitClientChecks(ctx context.Context) []unconfirmed {
 	begin, lastWithoutFailure := time.Now(), time.Now()
 	for {
-		open := c.askUnconfirmed(ctx)
+		open := g.askUnconfirmed(ctx)
 		failing := slices.DeleteFunc(slices.Clone(open), func(u unconfirmed) bool { return u.failure == "" })
 		switch {
 		case len(open) == 0, time.Since(begin) >= moveTime:
@@ -51,19 +46,17 @@ func (c *Drains) awaitClientChecks(ctx context.Context) []unconfirmed {
 		case time.Since(lastWithoutFailure) >= gateTime:
 			return failing
 		}
-		select {
-		case <-time.After(gatePause):
-		case <-ctx.Done():
+		if !sleep(ctx, gatePause) {
 			return open
 		}
 	}
 }
 
 // askUnconfirmed asks the active hosts. A check that has never succeeded is a mistake in the setup, and proves nothing.
-func (c *Drains) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
+func (g *Gate) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
 	aliasesOn := map[netip.Addr][]string{}
-	for _, alias := range c.ProvenChecks() {
-		for _, active := range c.Names.Service(alias).Select(roster.Candidate.IsActive) {
+	for _, alias := range g.ProvenChecks() {
+		for _, active := range g.Names.Service(alias).Select(roster.Candidate.IsActive) {
 			if !active.Own {
 				aliasesOn[active.Address] = append(aliasesOn[active.Address], alias)
 			}
@@ -71,7 +64,7 @@ func (c *Drains) askUnconfirmed(ctx context.Context) (all []unconfirmed) {
 	}
 	for _, host := range slices.SortedFunc(maps.Keys(aliasesOn), netip.Addr.Compare) {
 		asking, cancel := context.WithTimeout(ctx, call.Timeout)
-		reply := clientcheck.UnconfirmedRequest.Reach(asking, c.Peers, host, call.Nothing{})
+		reply := clientcheck.UnconfirmedRequest.Reach(asking, g.Peers, host, call.Nothing{})
 		cancel()
 		for _, alias := range aliasesOn[host] {
 			if failure, isOpen := reply.Value[alias]; isOpen {

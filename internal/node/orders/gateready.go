@@ -19,7 +19,7 @@ func (c *Drains) awaitOwnReadiness(ctx context.Context, o control.Order) ([]cont
 	drainedAt := c.Local.DrainedAt()
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	lacks := c.awaitGate(ctx, o.Limit(), func(a doctor.Assessment) (steps []control.Step) {
+	lacks := c.Gate.await(ctx, o.Limit(), func(a doctor.Assessment) (steps []control.Step) {
 		mayEnd := false
 		for _, l := range a.Lacks(c.Local.Self(drainedAt)) {
 			if o.Alias == "" || l.Service == o.Alias {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -41,89 +40,103 @@ type Moves struct {
 	Keys           *Keys
 	Nonces         *Nonces
 	Holds          *Holds
+	Gate           *Gate
 }
 
 // Move moves a duty to another node. All others are held back meanwhile.
 func (c *Moves) Move(ctx context.Context, o control.Order, user string, begin time.Time) ([]control.Step, error) {
-	return c.moveFor(ctx, o, user, begin, nil)
+	return c.moveFor(ctx, o, mover{user: user, begin: begin})
 }
 
-// moveFor is Move for an operator if own is nil, or else for the daemon.
-func (c *Moves) moveFor(ctx context.Context, o control.Order, user string, begin time.Time, own *ownMove) ([]control.Step, error) {
-	if err := c.Holds.RefusePaused(o.Alias); err != nil {
+// mover is the origin of a move.
+type mover struct {
+	user  string
+	begin time.Time
+	// isUrgent and wantsEqualFiles are those of [plannedWork].
+	isUrgent, wantsEqualFiles bool
+	own                       *ownMove // nil unless clients do not reach this host
+}
+
+// moveFor passes the gate, prepares the move and carries it out.
+func (c *Moves) moveFor(ctx context.Context, o control.Order, by mover) ([]control.Step, error) {
+	from, named, err := c.moveEnds(o.Alias, o.To)
+	if err != nil {
 		return nil, err
 	}
-	limit := cmp.Or(time.Duration(o.Seconds*float64(time.Second)), prepareTime)
-	named, err := c.Names.Member(o.To)
-	waiver := &waiver{moves: c, alias: o.Alias, user: user, target: named, lasts: limit + moveTime}
+	if named == from.Address {
+		return []control.Step{{Alias: o.Alias, Text: "is active on " + from.Label() + " already"}}, nil
+	}
+	limit := cmp.Or(o.Limit(), prepareTime)
+	waiver := &waiver{moves: c, alias: o.Alias, user: by.user, target: named, lasts: limit + moveTime}
 	defer waiver.end(ctx)
-	if err == nil && !o.DryRun {
+	if named.IsValid() && !o.DryRun {
 		waiver.admitRemote(ctx)
 	}
 	found := c.recheck(ctx, o.Alias)
-	s := c.Names.ServiceAt(o.Alias, named)
+	w := plannedWork{
+		action: control.Move, host: from.Address, alias: o.Alias, target: named, compared: map[string]comparisons{o.Alias: found},
+		isDryRun: o.DryRun, isForced: o.Force, isUrgent: by.isUrgent, wantsEqualFiles: by.wantsEqualFiles,
+	}
+	v := c.Gate.pass(ctx, w)
+	defer v.withdraw()
+	m, err := v.onlyMove(o.Alias)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was moved: %w", err)
+	}
 	if o.DryRun {
-		s = c.asIfAdmitted(ctx, s, o.To)
+		text := fmt.Sprintf("moves from %s to %s", from.Label(), c.preview(ctx, w, m))
+		return append([]control.Step{{Alias: o.Alias, Text: text}}, v.warnings()...), nil
 	}
-	from, target, err := c.moveEnds(ctx, s, o.To, found, o.Force)
-	switch {
-	case err != nil:
-		return nil, err
-	case target == from.Address:
-		return []control.Step{{Alias: o.Alias, Text: "is active on " + from.Label() + " already"}}, nil
-	}
-	if err := c.refuseWithoutQuorum(ctx, s, from); err != nil {
-		return nil, err
-	}
-	inCloud, err := c.objection(ctx, s, target)
-	if err != nil {
-		return nil, err
-	}
-	var warnings []control.Step
-	if fails := found[target].Fails; fails != "" {
-		warnings = append(warnings, control.Step{Alias: o.Alias, Text: c.Names.Label(target) + " FAILS CLIENTS as the primary: " + fails})
-	} else if n, _ := s.Candidate(target); n.Unready && n.Demoted == 0 {
-		warnings = append(warnings, control.Step{Alias: o.Alias, Text: "CLIENTS MAY FAIL there: " + c.hindrance(ctx, o.Alias, n)})
-	}
-	if n, _ := s.Candidate(target); o.DryRun && (warnings != nil || n.Demoted != 0 || n.Remote) { // a preview knows only hosts that are ready
-		return append([]control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s", from.Label(), c.Names.Label(target))}}, warnings...), nil
-	} else if o.DryRun {
-		target, waits := c.preview(ctx, s, from.Address, target, o.To != "")
-		return []control.Step{{Alias: o.Alias, Text: fmt.Sprintf("moves from %s to %s%s", from.Label(), c.Names.Label(target), waits)}}, nil
-	}
-	if loss := c.loss(ctx, s, from.Address); loss != "" {
-		return nil, control.Errorf(control.Conflict, "%s would not come back as a replica, so nothing was moved: %s", from.Label(), loss)
-	}
-	waiver.target = target
+	waiver.target = m.to.Address
 	waiver.waiveDoubts(ctx, o.Force)
-	delete(found, target)
-	chosen, err := c.prepare(ctx, s, from.Address, target, preparation{only: o.To != "", force: o.Force, limit: limit})
-	if err == nil && chosen != target {
-		target = chosen
-		inCloud, err = c.objection(ctx, s, target)
-	}
-	if err != nil {
+	if m, err = c.prepareMove(ctx, w, m, limit); err != nil {
 		return nil, err
 	}
-	s = c.Names.ServiceAt(o.Alias, target) // that can have taken minutes
-	if still, _, err := c.moveEnds(ctx, s, target.String(), found, false); err != nil {
+	if err := c.expectUnchanged(ctx, m); err != nil {
 		return nil, err
-	} else if n, _ := s.Candidate(target); n.Demoted != 0 {
-		return nil, control.Errorf(control.Conflict, "nothing was moved: %s still goes last for %s", n.Label(), o.Alias)
-	} else if still.Address != from.Address {
-		return nil, control.Errorf(control.Conflict, "nothing was moved: %s has taken over %s meanwhile", still.Label(), o.Alias)
 	}
-	if own != nil && !own.isDue() {
+	if by.own != nil && !by.own.isDue() {
 		return nil, errNotDue
 	}
+	steps, err := c.carryOut(ctx, m, by, v.withdraw)
+	if err != nil || steps[0].Failed {
+		return steps, err
+	}
+	return append(steps, v.warnings()...), nil
+}
+
+// expectUnchanged returns an error if the table no longer allows a move. Its preparation can have taken minutes.
+func (c *Moves) expectUnchanged(ctx context.Context, m move) error {
+	alias := m.service.Name
+	from, _, err := c.moveEnds(alias, m.to.Address.String())
+	switch to, _ := c.Names.InAllSites(alias).Candidate(m.to.Address); {
+	case err != nil:
+		return err
+	case from.Address != m.from.Address:
+		return control.Errorf(control.Conflict, "nothing was moved: %s has taken over %s meanwhile", from.Label(), alias)
+	case to.Readiness != roster.Ready:
+		return control.Errorf(control.Conflict, "nothing was moved: %s cannot take over %s now: %s", m.to.Label(), alias, whyUnready(c.Survey.Assess(ctx), alias, to))
+	case to.Demoted != 0:
+		return control.Errorf(control.Conflict, "nothing was moved: %s still goes last for %s", m.to.Label(), alias)
+	}
+	return nil
+}
+
+// carryOut holds all hosts but the target back, and waits for the result. It calls ended when the holds end.
+func (c *Moves) carryOut(ctx context.Context, m move, by mover, ended func()) ([]control.Step, error) {
+	alias, from, target := m.service.Name, m.from.Host, m.to.Address
+	s := c.Names.ServiceAt(alias, target)
 	others, active := bystanders(s, from.Address, target), []roster.Host{from}
-	release := sync.OnceFunc(func() { c.endMove(ctx, s, target, slices.Concat(others, active)) })
+	release := sync.OnceFunc(func() {
+		c.endMove(ctx, s, target, slices.Concat(others, active))
+		ended()
+	})
 	defer release()
-	r := heldForMove(o.Alias, user, target)
-	err = c.Holds.SendAll(ctx, others, r)
+	r := heldForMove(alias, by.user, target)
+	err := c.Holds.SendAll(ctx, others, r)
 	if err == nil {
-		if own != nil {
-			r.Hold.Cause = own.why
+		if by.own != nil {
+			r.Hold.Cause = by.own.why
 		} else {
 			r.Note = "moved it from this host to " + c.Names.Label(target)
 		}
@@ -132,21 +145,21 @@ func (c *Moves) moveFor(ctx context.Context, o control.Order, user string, begin
 	if err != nil {
 		return nil, fmt.Errorf("nothing was moved: %w", err)
 	}
-	unstopped := c.watchStop(ctx, o.Alias, from.Address)
-	steps := []control.Step{c.awaitMove(ctx, o.Alias, user, from.Address, target, slices.Concat(others, active), begin)}
+	unstopped := c.watchStop(ctx, alias, from.Address)
+	steps := []control.Step{c.awaitMove(ctx, alias, by.user, from.Address, target, slices.Concat(others, active), by.begin)}
 	release() // the new host may fail while the cloud moves
 	if steps[0].Failed {
 		return append(steps, unstopped()...), nil
 	}
-	if own == nil {
-		c.noteMove(ctx, o.Alias, user, from, target)
+	if by.own == nil {
+		c.noteMove(ctx, alias, by.user, from, target)
 	}
-	if inCloud {
+	if m.inCloud {
 		ctx, cancel := context.WithTimeout(ctx, moveTime)
 		defer cancel()
-		steps = append(steps, c.confirmCloud(ctx, o.Alias, target, begin))
+		steps = append(steps, c.confirmCloud(ctx, alias, target, by.begin))
 	}
-	return slices.Concat(steps, warnings, unstopped()), nil
+	return append(steps, unstopped()...), nil
 }
 
 // noteMove records a move in the journal of its target, which has had no hold. The former host is often switched off next.
@@ -156,18 +169,6 @@ func (c *Moves) noteMove(ctx context.Context, alias, user string, from roster.Ho
 		User: user, Note: "moved it here from " + from.Label(),
 	}
 	_ = c.Holds.SendAll(ctx, []roster.Host{{Address: target}}, r) // it is only for reports
-}
-
-// objection returns why a host that is ready should not get a duty, and whether a cloud moves its address.
-func (c *Moves) objection(ctx context.Context, s roster.Service, target catalog.Owner) (inCloud bool, err error) {
-	if refusal := c.refusal(ctx, s, target); refusal != "" {
-		return false, control.Errorf(control.Conflict, "no other host could follow %s on %s, so no commit would be confirmed: %s. When that is repaired, mrkmctl doctor tests it at once", s.Name, c.Names.Label(target), refusal)
-	}
-	cloud := c.Clouds.AskCloud(ctx, target, cloudduty.CloudArgs{Alias: s.Name, Test: true})
-	if cloud != nil && cloud.Doubt != "" {
-		return true, control.Errorf(control.Conflict, "the cloud may not move the address of %s to %s, so this could cause an outage: %s", s.Name, c.Names.Label(target), cloud.Doubt)
-	}
-	return cloud != nil, nil
 }
 
 // bystanders returns the living hosts of a service that have no part in a move.
@@ -246,58 +247,37 @@ func (c *Moves) confirmCloud(ctx context.Context, alias string, host catalog.Own
 // cloudPoll is how often a move asks the new active host about the cloud.
 const cloudPoll = 200 * time.Millisecond
 
-// moveEnds returns the active host, and the host that a move leads to, which is the named one or
-// the standby. The error says why that cannot take over. With force, it may be a host that fails clients.
-func (c *Moves) moveEnds(
-	ctx context.Context, s roster.Service, to string, found comparisons, force bool,
-) (from roster.Host, target catalog.Owner, err error) {
+// moveEnds returns the active host of a service, and the host that an operator has named, if any. The error
+// says why the order makes no sense.
+func (c *Moves) moveEnds(alias, to string) (from roster.Host, named catalog.Owner, _ error) {
 	refuse := func(format string, args ...any) (roster.Host, catalog.Owner, error) {
-		return from, target, control.Errorf(control.Conflict, format, args...)
+		return from, named, control.Errorf(control.Conflict, format, args...)
 	}
-	if len(s.Candidates) == 0 {
-		return from, target, c.Names.UnknownAlias(s.Name)
+	if err := c.Holds.RefusePaused(alias); err != nil {
+		return from, named, err
 	}
-	if err := c.Holds.RefusePaused(s.Name); err != nil {
-		return from, target, err
-	}
-	if s.Candidates[0].Form != roster.Single {
-		return refuse("%s cannot be moved: its files describe no single active host (vip, on-activate or dns: active)", s.Name)
-	}
-	if s.Follows() {
-		return refuse("%s follows the primary of another tool, and is of no use on a replica: switch over with that tool", s.Name)
-	}
+	named, unknownHost := c.Names.Member(to)
+	s := c.Names.ServiceAt(alias, named)
 	active := s.Select(roster.Candidate.HasDuty)
-	if len(s.Sites()) > 1 {
-		return refuse("%s is active in each site, so name one of its hosts in the site that you mean: mrkmctl move %s HOST", s.Name, shell.Word(s.Name))
-	}
-	if len(active) != 1 {
-		return refuse("%s is active on %d hosts now; mrkmctl why %s", s.Name, len(active), shell.Word(s.Name))
-	}
-	next, _ := s.Standby()
-	if from, target = active[0].Host, next.Address; to != "" {
-		if target, err = c.Names.Member(to); err != nil {
-			return from, target, err
-		}
-	}
-	switch next, publishes := s.Candidate(target); {
-	case target == from.Address:
-	case !target.IsValid() && c.failing(s.Name, found) != "":
-		return refuse("no other host can take over %s: %s. Correct that, or name a host: mrkmctl move %s HOST --force",
-			s.Name, c.failing(s.Name, found), shell.Word(s.Name))
-	case !target.IsValid() && slices.ContainsFunc(s.Candidates, isRemote):
-		return refuse("no other host in the site %s can take over %s. To move it to another site, name a host: mrkmctl move %s %s",
-			from.Site, s.Name, shell.Word(s.Name), shell.Word(s.Select(isRemote)[0].Label()))
-	case !target.IsValid():
-		return refuse("no other host can take over %s; mrkmctl why %s says why", s.Name, shell.Word(s.Name))
+	switch _, publishes := s.Candidate(named); {
+	case len(s.Candidates) == 0:
+		return from, named, c.Names.UnknownAlias(alias)
+	case s.Candidates[0].Form != roster.Single:
+		return refuse("%s cannot be moved: its files describe no single active host (vip, on-activate or dns: active)", alias)
+	case s.Follows():
+		return refuse("%s follows the primary of another tool, and is of no use on a replica: switch over with that tool", alias)
+	case len(s.Sites()) > 1:
+		return refuse("%s is active in each site, so name one of its hosts in the site that you mean: mrkmctl move %s HOST", alias, shell.Word(alias))
+	case len(active) != 1:
+		return refuse("%s is active on %d hosts now; mrkmctl why %s", alias, len(active), shell.Word(alias))
+	case to == "":
+		return active[0].Host, catalog.Owner{}, nil
+	case unknownHost != nil:
+		return from, named, unknownHost
 	case !publishes:
-		return refuse("%s does not have the service %s", c.Names.Label(target), s.Name)
-	case found.onlyFails(next) && force, next.Unready && next.Readiness == roster.Doubtful && found[target].Fails == "" && (force || next.Demoted != 0):
-	case found.onlyFails(next):
-		return from, target, refuseFailing(s.Name, next, found[target].Fails)
-	case next.Readiness != roster.Ready, found[target].Fails != "":
-		return refuse("%s cannot take over %s now, so nothing was moved: %s", next.Label(), s.Name, c.hindrance(ctx, s.Name, next))
+		return refuse("%s does not have the service %s", c.Names.Label(named), alias)
 	}
-	return from, target, nil
+	return active[0].Host, named, nil
 }
 
 // AwaitReady waits for a while until a host can take over an alias.
@@ -326,17 +306,6 @@ func versionOf(v *catalog.View, host catalog.Owner) uint64 {
 		return m.Set.Version()
 	}
 	return 0
-}
-
-// hindrance returns why a host is not ready to take over an alias, and what to do.
-func (c *Moves) hindrance(ctx context.Context, alias string, host roster.Candidate) string {
-	if host.Reserved && !host.Remote {
-		return "it never takes over by itself. To make it the primary all the same, run there: mrkmctl promote " + string(shell.Word(alias))
-	}
-	if f, found := c.Survey.Assess(ctx).Hindrance(alias, host.Address); found {
-		return strings.TrimSuffix(f.Text+". "+f.Remedy, ". ")
-	}
-	return "mrkmctl why " + string(shell.Word(alias)) + " tells the reason"
 }
 
 // MoveHere moves an alias to this host as soon as that may take over.

@@ -2,6 +2,7 @@ package orders
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 
 	"murakumo/internal/core/roster"
@@ -13,14 +14,13 @@ import (
 func isRemote(n roster.Candidate) bool { return n.Remote && n.IsAlive() }
 
 // asIfAdmitted returns a service as a preview takes it. A remote target is ready if its replica follows, and nothing holds it back.
-func (c *Moves) asIfAdmitted(ctx context.Context, s roster.Service, to string) roster.Service {
-	target, _ := c.Names.Member(to) // the move reports a wrong name
+func (g *Gate) asIfAdmitted(ctx context.Context, s roster.Service, target netip.Addr) roster.Service {
 	at := slices.IndexFunc(s.Candidates, func(n roster.Candidate) bool { return n.Address == target && isRemote(n) })
 	if at < 0 {
 		return s
 	}
 	n := &s.Candidates[at]
-	db := c.Survey.Databases(ctx)[target][s.Name]
+	db := g.Survey.Databases(ctx)[target][s.Name]
 	if db != nil && db.Role == dbreport.RoleReplica && !n.Failed && !n.Drained && !n.Frozen {
 		n.Readiness = roster.Ready
 	}

@@ -4,6 +4,7 @@
 //   - [Orders] chooses the part for a drain, a move, a freeze or a pause.
 //   - [Drains] takes this host out of service, and waits until it may stop, or is ready.
 //   - [Moves] moves a service to another host, also when the daemon itself orders that.
+//   - [Gate] judges planned work before anything stops.
 //   - [Holds] keeps hosts from taking or changing a service: for a move, a freeze or a pause.
 //   - [Services], [Hosts] and [Arbiter] change the aliases of this host, the members and the voters.
 //   - [Keys] refuses orders about a database whose key this host lacks.
@@ -31,8 +32,6 @@ type Survey interface {
 	AssessSince(ctx context.Context, begin time.Time) doctor.Assessment
 	// Forget makes the next Assess ask the other hosts again.
 	Forget()
-	// FactsOfOthers returns the facts of the other hosts that Assess would judge.
-	FactsOfOthers(ctx context.Context) map[catalog.Owner]doctor.Facts
 	// FactsNow asks one host for its facts.
 	FactsNow(ctx context.Context, host catalog.Owner) (_ doctor.Facts, responds bool)
 	// Databases returns what all hosts have of databases, by host and alias.
@@ -45,6 +44,8 @@ type Local interface {
 	Self(drainedAt time.Time) doctor.Self
 	// DrainedAt returns when the latest drain of this host began, or zero.
 	DrainedAt() time.Time
+	// Announce adds an intent to the facts of this host, until withdraw is called or a limit other than 0 is over.
+	Announce(intent doctor.Intent, limit time.Duration) (withdraw func())
 	// VoterList returns the hosts that vote now.
 	VoterList() []netip.Addr
 	// Responds reports whether a host responds in time, to this host or to others.
@@ -60,6 +61,8 @@ type Orders struct {
 	Drains *Drains
 	// Restart and Replace carry out the orders about the servers of a database; see package dborders.
 	Restart, Replace func(ctx context.Context, o control.Order, user string) ([]control.Step, error)
+	// TryClientCheck returns why the client check of an alias does not pass from this host.
+	TryClientCheck func(ctx context.Context, alias string) error
 }
 
 // Order is `mrkmctl drain`, `freeze`, `pause`, `move`, `restart` and their ends.
@@ -95,11 +98,13 @@ func (c *Orders) Order(ctx context.Context, o control.Order) ([]control.Step, er
 		return c.Drains.awaitOwnReadiness(ctx, o)
 	case control.ReadyToStop:
 		return c.Drains.awaitSpare(ctx, o), nil
-	case control.Move:
-		if err := c.Moves.refuseDiffering(o); err != nil {
-			return nil, err
+	case control.TryClientCheck:
+		if err := c.TryClientCheck(ctx, o.Alias); err != nil {
+			return []control.Step{{Alias: o.Alias, Text: "its client-check fails: " + err.Error(), Failed: true}}, nil
 		}
-		return c.Moves.Move(ctx, o, user, time.Now())
+		return nil, nil
+	case control.Move:
+		return c.Moves.moveFor(ctx, o, mover{user: user, begin: time.Now(), wantsEqualFiles: true})
 	case control.Restart:
 		return c.Restart(ctx, o, user)
 	case control.Pause:

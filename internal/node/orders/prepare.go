@@ -91,16 +91,56 @@ func (c *Moves) prepare(ctx context.Context, s roster.Service, from, planned net
 	return cmp.Or(to, planned), nil
 }
 
-// preview returns the host that prepare would probably return, and words about its wait.
-func (c *Moves) preview(ctx context.Context, s roster.Service, from, planned netip.Addr, only bool) (netip.Addr, string) {
-	if !s.IsExclusive() {
-		return planned, ""
+// prepareMove prepares a move that has passed the gate. If another replica is the better target, that one has to pass, too.
+func (c *Moves) prepareMove(ctx context.Context, w plannedWork, m move, limit time.Duration) (move, error) {
+	how := preparation{only: w.target.IsValid() || m.skipsNext(), force: w.isForced, limit: limit}
+	chosen, err := c.prepare(ctx, m.service, m.from.Address, m.to.Address, how)
+	if err != nil || chosen == m.to.Address {
+		return m, err
 	}
-	to, waits := c.handover(ctx, s.Name, from, hostIf(only, planned)).Preview(ctx)
+	w.action = control.Move
+	w.alias = m.service.Name
+	w.target = chosen
+	v := c.Gate.pass(ctx, w)
+	v.withdraw() // the caller has its own intent
+	return v.onlyMove(w.alias)
+}
+
+// prepareDrain prepares one move of a drain, and leads the service to its target. The caller has to call end when it has moved.
+func (c *Moves) prepareDrain(ctx context.Context, w plannedWork, m move, user string) (end func(), _ error) {
+	alias := m.service.Name
+	waiver := &waiver{moves: c, alias: alias, user: user, target: m.to.Address, lasts: prepareTime + moveTime}
+	endWaiver := func() { waiver.end(ctx) }
+	if w.isForced && m.to.Readiness == roster.Doubtful {
+		waiver.waiveDoubts(ctx, true)
+	}
+	if waiver.candidate(c.View()).Readiness != roster.Ready { // it moves as soon as a host is ready
+		return endWaiver, nil
+	}
+	m, err := c.prepareMove(ctx, w, m, prepareTime)
+	if next, _ := c.Names.Service(alias).Standby(); err != nil || next.Address == m.to.Address {
+		return endWaiver, err
+	}
+	others := bystanders(m.service, m.from.Address, m.to.Address)
+	_ = c.Holds.SendAll(ctx, others, heldForMove(alias, user, m.to.Address)) // one that does not respond takes nothing over
+	return func() {
+		c.endMove(ctx, m.service, m.to.Address, others)
+		endWaiver()
+	}, nil
+}
+
+// preview returns the host to which prepareMove would probably lead, and words about its wait.
+func (c *Moves) preview(ctx context.Context, w plannedWork, m move) string {
+	needsWaiver := m.to.Readiness != roster.Ready || m.to.Demoted != 0 || m.to.Remote
+	if !m.service.IsExclusive() || needsWaiver { // a preview knows only hosts that are ready
+		return m.to.Label()
+	}
+	only := hostIf(w.target.IsValid() || m.skipsNext(), m.to.Address)
+	to, waits := c.handover(ctx, m.service.Name, m.from.Address, only).Preview(ctx)
 	if waits != "" {
 		waits = fmt.Sprintf(", but first waits for %s, and refuses if that takes too long", waits)
 	}
-	return cmp.Or(to, planned), waits
+	return c.Names.Label(cmp.Or(to, m.to.Address)) + waits
 }
 
 func hostIf(wanted bool, host netip.Addr) netip.Addr {

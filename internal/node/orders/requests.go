@@ -23,6 +23,8 @@ var (
 	// lossRequest returns why the database server of a host would not start again after a planned
 	// stop. It returns "" if the server would start, or if that is not known.
 	lossRequest = call.Declare[string, string]("stop", call.Direct)
+	// writeRequest makes a host test whether the arbiter stores a change for it.
+	writeRequest = call.Declare[call.Nothing, *writeResult]("test-write", call.Direct)
 )
 
 // HandleRequests sets the handlers of the requests that this part serves.
@@ -37,8 +39,13 @@ func (c *Holds) HandleRequests() {
 // HandleRequests sets the handlers of the requests that this part serves.
 func (c *Moves) HandleRequests() {
 	waiveRequest.Handle(c.Peers, c.handleWaive)
-	lossRequest.Handle(c.Peers, func(ctx context.Context, _ netip.Addr, alias string) string {
-		return c.ownLoss(ctx, alias)
+}
+
+// HandleRequests sets the handlers of the requests that this part serves.
+func (g *Gate) HandleRequests() {
+	lossRequest.Handle(g.Peers, g.handleLoss)
+	writeRequest.Handle(g.Peers, func(ctx context.Context, _ netip.Addr, _ call.Nothing) *writeResult {
+		return g.tryWrite(ctx)
 	})
 }
 

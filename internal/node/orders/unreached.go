@@ -35,7 +35,7 @@ func (c *Moves) MoveUnreached(ctx context.Context, failure problem.Tests, target
 	}}
 	for _, target := range targets {
 		order := control.Order{Action: control.Move, Alias: alias, To: target.String()}
-		_, err := c.moveFor(ctx, order, "Murakumo", time.Now(), own)
+		_, err := c.moveFor(ctx, order, mover{user: "Murakumo", begin: time.Now(), isUrgent: true, own: own})
 		if err == nil || errors.Is(err, errNotDue) {
 			return nil
 		}

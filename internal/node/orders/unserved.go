@@ -2,16 +2,13 @@ package orders
 
 import (
 	"context"
-	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"murakumo/internal/cluster/call"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/node/dbduty"
-	"murakumo/internal/report/control"
 )
 
 // This file keeps planned work from making a replica the primary that would fail clients.
@@ -86,39 +83,4 @@ func (c *Moves) awaitTable(ctx context.Context, alias string, found comparisons)
 func (found comparisons) onlyFails(n roster.Candidate) bool {
 	f := found[n.Address]
 	return f.Fails != "" && !f.Unready && n.Readiness >= roster.Doubtful && !n.HookFailed() && !n.Refused
-}
-
-// failing describes the hosts that could take over an alias, and would fail clients. It returns "" if
-// there is none.
-func (c *Moves) failing(alias string, found comparisons) string {
-	var all []string
-	for _, host := range slices.SortedFunc(maps.Keys(found), netip.Addr.Compare) {
-		if n, _ := c.Names.Service(alias).Candidate(host); found[host].Fails != "" && n.Readiness >= roster.Doubtful {
-			all = append(all, n.Label()+" would fail clients, because "+found[host].Fails)
-		}
-	}
-	return strings.Join(all, "; ")
-}
-
-// AllFail describes the hosts that could take over an alias if all of them would fail clients. Otherwise
-// it returns "".
-func (c *Moves) AllFail(ctx context.Context, alias string) string {
-	found := c.recheck(ctx, alias)
-	mayServe := func(n roster.Candidate) bool {
-		return !n.HasDuty() && n.Readiness >= roster.Doubtful && found[n.Address].Fails == ""
-	}
-	if slices.ContainsFunc(c.Names.Service(alias).Candidates, mayServe) {
-		return ""
-	}
-	return c.failing(alias, found)
-}
-
-// refuseFailing returns the error for a move to a host that would fail clients.
-func refuseFailing(alias string, n roster.Candidate, fails string) error {
-	otherwise := "To move all the same: mrkmctl move " + alias + " " + n.Label() + " --force"
-	if n.Reserved { // only promote leads there
-		otherwise = "If it differs on purpose, list it under may-differ there, and reload murakumo"
-	}
-	return control.Errorf(control.Conflict, "%s would fail clients of %s, so nothing was moved: %s. Correct that on %[1]s, and run this command again. %[4]s",
-		n.Label(), alias, fails, otherwise)
 }

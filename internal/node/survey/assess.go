@@ -146,12 +146,3 @@ func (c *Survey) FactsNow(ctx context.Context, host catalog.Owner) (_ doctor.Fac
 
 // Forget makes the next look ask the other hosts again.
 func (c *Survey) Forget() { c.others.Expire() }
-
-// FactsOfOthers returns the latest facts of the other hosts. It asks as [Survey.Assess] does.
-func (c *Survey) FactsOfOthers(ctx context.Context) map[catalog.Owner]doctor.Facts {
-	all := map[catalog.Owner]doctor.Facts{}
-	for host, latest := range c.others.Get(ctx) {
-		all[host] = latest.Value
-	}
-	return all
-}

@@ -122,6 +122,7 @@ func (c *Local) addFacts(r *doctor.Report) {
 			r.Passing = append(r.Passing, h.Name)
 		}
 	}
+	r.Intents = c.intents.present() // before the holds: the intent of a drain ends when its hold is there
 	for alias, h := range c.State.Holds() {
 		hold := doctor.Hold{Kind: h.Kind, Alias: alias, Since: h.Since, Until: h.Until, Why: h.Why}
 		if h.Kind == cause.DrainOrder {

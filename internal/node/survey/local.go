@@ -68,6 +68,7 @@ type Local struct {
 	Reloads atomic.Int32
 
 	noted     noted
+	intents   intents
 	writes    machine.Writes
 	namesakes namesakes
 	// duplicates has the latest report of each node whose address another machine has, too.

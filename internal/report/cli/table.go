@@ -70,17 +70,17 @@ var table = []group{
 		{
 			word: string(control.Move), args: "NAME [HOST]", takes: "json dry-run for reason force", like: "failover switchover switch failback takeover", common: true, run: giveOrder,
 			summary: "move a service to another host",
-			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica. With HOST, --force accepts that it would fail clients, or that the checkpoint of the primary fails.",
+			detail:  "Without HOST, the next host takes it. If that host cannot take over, nothing changes. For a database, --for is how long to wait for a replica. With HOST, --force overrides each refusal, if that host can take over at all.",
 			example: "move web web-2",
 		}, {
-			word: string(control.Restart), args: "NAME", takes: "json dry-run", run: giveOrder,
+			word: string(control.Restart), args: "NAME", takes: "json dry-run force", run: giveOrder,
 			summary: "restart the servers of a database, one after the other",
 			detail:  "It restarts those with a restart due: first the replicas, then the primary after a move.",
 			example: "restart db",
 		}, {
-			word: string(control.Drain), args: "[NAME]", takes: "json dry-run for reason", like: "cordon maint maintenance disable", common: true, run: giveOrder,
+			word: string(control.Drain), args: "[NAME]", takes: "json dry-run for reason force", like: "cordon maint maintenance disable", common: true, run: giveOrder,
 			summary: "take this host out, for one service or for all",
-			detail:  "It gives up each service as soon as another host can take over, and takes none. The exit status is 1 if a service has to stay, or, without a name, if a service needs this host.",
+			detail:  "It gives up its services, and takes none. If a service would have to stay, or, without a name, needs this host, nothing changes, and the exit status is 1. With --force, a service that has to stay leaves as soon as another host can take over.",
 			example: "drain --for 1h --reason 'kernel update' && reboot",
 		}, {
 			word: string(control.Undrain), args: "[NAME]", takes: "json dry-run timeout no-wait", like: "uncordon enable", run: undrain,
@@ -266,7 +266,7 @@ var options = []reference.Flag{
 	{Name: "timeout", Value: "TIME", Help: "how long to wait, 5m by default; 0 looks once. For apply and edit, 1m for each host"},
 	{Name: "no-wait", Help: "return at once"},
 	{Name: "to-stop", Help: "wait instead until the cluster can do without this host"},
-	{Name: "force", Help: "move a database to HOST even if clients would fail there, or its checkpoint fails; pause one although a data host is off; let apply restart a daemon that the cluster needs"},
+	{Name: "force", Help: "move to HOST, drain, restart or apply even if clients may fail; pause a database although a data host is off"},
 	{Name: "reason", Value: "TEXT", Help: "the reason, for other people on call"},
 	{Name: "replace", Help: "give up the data of all other hosts; they keep them aside, and copy"},
 	{Name: "hosts", Value: "HOSTS", Help: "further hosts for the files: A,B or all"},

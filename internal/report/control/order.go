@@ -19,12 +19,13 @@ type Order struct {
 	// With a move, it is how long the primary of a database may wait for a replica.
 	// With Ready and ReadyToStop, it is how long they wait; 0: they look once.
 	Seconds float64 `json:"seconds,omitempty"`
-	Reason  string  `json:"reason,omitempty"`
+	// Reason is for other people. With ReadyToStop, it also announces the stop to the gates of other commands.
+	Reason string `json:"reason,omitempty"`
 	// Plan is that of a dry run of Replace. The order is refused if it would do something else by now.
 	Plan string `json:"plan,omitempty"`
 	// DryRun only returns what would happen.
 	DryRun bool `json:"dry_run,omitempty"`
-	// Force lets a move lead to a replica that would fail clients, which needs To. It lets a
+	// Force overrides the refusals of a drain, a restart or a move, which needs To then. It lets a
 	// pause begin although data hosts are dead, or a takeover waits for them.
 	Force bool `json:"force,omitempty"`
 }
@@ -98,7 +99,7 @@ func (o *Order) check() error {
 		if o.Alias != "" || o.Seconds != 0 {
 			return Errorf(Invalid, "test-fence resets the whole host: give neither an alias nor seconds")
 		}
-	case Move, Pause, Resume, Restart, Replace:
+	case Move, Pause, Resume, Restart, Replace, TryClientCheck:
 		if o.Alias == "" {
 			return Errorf(Invalid, "alias: missing")
 		}
@@ -106,10 +107,11 @@ func (o *Order) check() error {
 			return Errorf(Invalid, "a pause does not end by itself, because somebody may still work on a server: give no time, and end it with mrkmctl resume %s", shell.Word(o.Alias))
 		}
 	default:
-		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume, restart, replace, test-fence, ready or ready-to-stop, found %q", o.Action)
+		return Errorf(Invalid, "action: expected drain, undrain, freeze, unfreeze, move, pause, resume, restart, replace, test-fence, ready, ready-to-stop or try-client-check, found %q", o.Action)
 	}
-	if o.Force && o.Action != Pause && (o.Action != Move || o.To == "") {
-		return Errorf(Invalid, "force: only for a pause, or for a move to a host that you name, as in mrkmctl move NAME HOST --force")
+	takesForce := o.Action == Drain || o.Action == Restart || o.Action == Pause || o.Action == Move && o.To != ""
+	if o.Force && !takesForce {
+		return Errorf(Invalid, "force: only for a drain, a restart or a pause, or for a move to a host that you name, as in mrkmctl move NAME HOST --force")
 	}
 	if o.Seconds < 0 || o.Seconds > (30*24*time.Hour).Seconds() || math.IsNaN(o.Seconds) {
 		return Errorf(Invalid, "seconds: %v is not in 0 … 30 days", o.Seconds)

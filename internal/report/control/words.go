@@ -56,6 +56,8 @@ const (
 	// Ready waits until this host is ready, and ReadyToStop until the cluster can do without it. Both change nothing.
 	Ready       Action = "ready"
 	ReadyToStop Action = "ready-to-stop"
+	// TryClientCheck runs the client check of a service on this host, unless it has passed before.
+	TryClientCheck Action = "try-client-check"
 	// Replace makes the data of this host replace those of a database, and ends its pause.
 	Replace Action = "replace"
 	// TestFence lets the watchdog reset this host.

@@ -25,6 +25,8 @@ type Facts struct {
 	Shared map[netip.Addr]netip.Addr `json:"shared,omitempty"`
 	// Holds are the orders of operators that keep duties where they are.
 	Holds []Hold `json:"holds,omitempty"`
+	// Intents are what commands on the host are about to do. Only gates read them.
+	Intents []Intent `json:"intents,omitempty"`
 	// HeldBack are the aliases that the host leaves to another one while they move.
 	HeldBack []string `json:"held_back,omitempty"`
 	// Preempting are the aliases that have preempt there, which would undo a move.
@@ -91,6 +93,15 @@ type Hold struct {
 	// Spared are the names in which a drain has left its host, because no other one served them.
 	Spared []string `json:"spared,omitempty"`
 }
+
+// Intent is planned work that is about to take a host out of a service, or without an alias out of all.
+type Intent struct {
+	Host  netip.Addr `json:"host"`
+	Alias string     `json:"alias,omitempty"`
+}
+
+// Covers reports whether the intent is about a service.
+func (i Intent) Covers(alias string) bool { return i.Alias == "" || i.Alias == alias }
 
 // The faults of a [Loss]. With "", it was the network, or a hook or unit that took too long.
 const (

@@ -256,7 +256,7 @@ func (c *chaos) healNetwork() {
 func (c *chaos) order(h *sim.Host, action string) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
 	defer cancel()
-	if _, err := h.Core().Orders.Order(ctx, control.Order{Action: control.Action(action)}); err != nil {
+	if _, err := h.Core().Orders.Order(ctx, control.Order{Action: control.Action(action), Force: action == "drain"}); err != nil {
 		c.did("%v", err)
 	}
 }

@@ -178,6 +178,7 @@ var databaseVerbs = []phrase[func(*databaseStory, arguments)]{
 	{"on HOST: move to HOST", aliasOrder("move")},
 	{"on HOST: move", aliasOrder("move")},
 	{"on HOST: move to HOST with TEXT", aliasOrder("move")},
+	{"on HOST: restart with TEXT", aliasOrder(control.Restart)},
 	{"on HOST: restart", aliasOrder(control.Restart)},
 	{"on HOST: replace", aliasOrder(control.Replace)},
 	{"on HOST: replace, and lose the terminal after TIME", func(s *databaseStory, a arguments) {

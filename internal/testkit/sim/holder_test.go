@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"murakumo/internal/config"
-	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
 
@@ -216,7 +215,7 @@ func TestTakeoverEndsTakingBack(t *testing.T) {
 func TestStandbyBehindFirewall(t *testing.T) {
 	for name, leave := range map[string]func(*testing.T, *sim.Host){
 		"the service dies": func(_ *testing.T, h *sim.Host) { h.Break() },
-		"drain":            func(t *testing.T, h *sim.Host) { order(t, h, control.Order{Action: control.Drain, Alias: sim.Service}) },
+		"drain":            func(t *testing.T, h *sim.Host) { order(t, h, forced(drainService)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			findings["hooks"].tell(t, 2, func(t *testing.T, c found) {

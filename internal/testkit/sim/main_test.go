@@ -27,7 +27,7 @@ var shortTests = strings.Fields(`
 	TestUnitDies TestUnitsSlowMove TestFenceRestart TestFencePartition TestFenceTestPasses TestOwnReset
 	TestBusyDeviceResets TestGateFollowsService TestPausedUnits TestHungServer
 	TestClientsBlocked TestUnreachedMoves TestOneDirectionBlocked TestStaticNameIsDown
-	TestDrain TestMove TestFreeze TestOrdersMeet TestDoctor TestWhy TestReadyAfterReload
+	TestDrain TestMove TestPairAtOnce TestFreeze TestOrdersMeet TestDoctor TestWhy TestReadyAfterReload
 	TestSpeakerDiesAtOnce TestOutageOutlivesItsWitness TestFirewallAfterTakeover
 	TestCommandsNeedDatabaseKey TestExamineIfCalm
 

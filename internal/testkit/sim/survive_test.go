@@ -82,7 +82,7 @@ func TestNoVoterToSpare(t *testing.T) {
 		}
 		wantWords(t, about.Text(time.Now()), "DO NOT STOP IT: without it, "+outlook)
 		wantWords(t, drainRefusals(t, standby), outlook)
-		wantWords(t, statusText(t, active), "server-02 (drained)")
+		wantWords(t, statusText(t, active), "server-02 (standby)", "!drained")
 
 		witness.Start()
 		time.Sleep(20 * time.Second)
@@ -113,7 +113,9 @@ func TestDrainedVoter(t *testing.T) {
 		}
 		wantWords(t, statusText(t, standby), "server-01 to server-02", "server-03 drained")
 		wantWords(t, drainRefusals(t, standby), "would have no quorum (server-03 drained)")
-		wantWords(t, drainRefusals(t, witness), "would have no quorum (server-02 drained)")
+		if got := drainRefusals(t, witness); got != "" {
+			t.Errorf("the refused drain counts against the witness: %s", got)
+		}
 		return c.Hosts[0]
 	})
 }

@@ -117,6 +117,8 @@ func TestChanging(t *testing.T) {
 	first.fails(`EDITOR="sed -i 's/:8080/:22/'" mrkmctl edit shop --yes`, "the listener shop no longer listens", "the change is undone")
 	s.host("client").await("curl -fsI http://10.0.0.101:8080/")
 
+	first.fails(`EDITOR="sed -i 's/client-check: .*/client-check: tcp_check 81/'" mrkmctl edit web --yes`, "its client-check fails", "the change is undone")
+
 	const edit = `EDITOR="sed -i 's/ check: .*/ check: http_get \//'" mrkmctl edit web --yes`
 	second.sh("su alice <<'END'\n" + edit + "\nEND")
 	s.expectCheck("http_get")

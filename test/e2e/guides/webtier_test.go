@@ -70,7 +70,7 @@ func TestWebTier(t *testing.T) {
 	t.Log("the last backend is not deployed")
 	third.sh("systemctl stop nginx")
 	second.await("! mrkmctl proxies | grep 10.0.0.3:8443")
-	second.fails(`sed 's/--to-stop/& --timeout 2s/' /usr/local/sbin/deploy | sh -es 3`, "DO NOT STOP THIS HOST", "app")
+	second.fails("deploy 3", "STAYS HERE", "nothing was drained")
 	client.sh(browse)
 
 	third.sh("systemctl start nginx")

@@ -21,7 +21,8 @@ import (
 func (a *Agent) install(ctx context.Context, r Request) error {
 	w := a.work
 	if w.restarts && !w.seen.IsDown && !r.Force {
-		if err := retry(ctx, r.Timeout, func() error { return asError(a.lacks(ctx, control.ReadyToStop)) }); err != nil {
+		announced := control.Order{Action: control.ReadyToStop, Reason: "mrkmctl apply restarts the daemon"}
+		if err := retry(ctx, r.Timeout, func() error { return asError(a.failures(ctx, announced)) }); err != nil {
 			return fmt.Errorf("its daemon has to restart, and the cluster cannot do without it: %w", err)
 		}
 	}
@@ -33,7 +34,18 @@ func (a *Agent) install(ctx context.Context, r Request) error {
 	if err := a.stillConnect(ctx, connecting); err != nil {
 		return err
 	}
-	return a.await(ctx, r.Timeout, w.touched, before)
+	if err := a.await(ctx, r.Timeout, w.touched, before); err != nil || !w.changesOnlyClientChecks() {
+		return err
+	}
+	return a.tryClientChecks(ctx, r)
+}
+
+// awaitAgain waits until the host is ready, now that all hosts have the change.
+func (a *Agent) awaitAgain(ctx context.Context, r Request) error {
+	if err := a.await(ctx, r.Timeout, a.work.touched, working{}); err != nil {
+		return err
+	}
+	return a.tryClientChecks(ctx, r)
 }
 
 // working has the names of the checks that passed before a change, and of the listeners that listened.
@@ -168,7 +180,12 @@ func (a *Agent) await(ctx context.Context, limit time.Duration, touched []string
 
 // lacks asks a gate once, and returns why it is closed.
 func (a *Agent) lacks(ctx context.Context, gate control.Action) ([]control.Step, error) {
-	steps, err := a.Daemon.Order(ctx, control.Order{Action: gate})
+	return a.failures(ctx, control.Order{Action: gate})
+}
+
+// failures gives an order, and returns the steps that have failed.
+func (a *Agent) failures(ctx context.Context, o control.Order) ([]control.Step, error) {
+	steps, err := a.Daemon.Order(ctx, o)
 	return slices.DeleteFunc(steps, func(s control.Step) bool { return !s.Failed }), err
 }
 

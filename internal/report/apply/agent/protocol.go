@@ -55,7 +55,7 @@ type Request struct {
 	Change   *plan.Change   `json:"change,omitempty"`
 	// Settled makes Define ignore the unfinished change of the host.
 	Settled bool `json:"settled,omitempty"`
-	// Timeout limits each wait. With Force, a daemon restarts although the cluster needs it.
+	// Timeout limits each wait. With Force, a daemon restarts although the cluster needs it, and a client check may fail.
 	Timeout time.Duration `json:"timeout,omitempty"`
 	Force   bool          `json:"force,omitempty"`
 }
@@ -129,7 +129,7 @@ func (a *Agent) answer(ctx context.Context, line string, reply *Reply) (err erro
 	case r.Action == Install && isStored:
 		err = a.install(ctx, r)
 	case r.Action == Await && isStored:
-		err = a.await(ctx, r.Timeout, a.work.touched, working{})
+		err = a.awaitAgain(ctx, r)
 	case r.Action == Restore && isStored:
 		reply.Note, err = a.restore(ctx, r.Timeout)
 	case r.Action == Finish && isStored:
