@@ -63,6 +63,29 @@ func TestDeafMachine(t *testing.T) {
 	}
 }
 
+// TestShutOut: a firewall on the active host passes only ARP. That host keeps the virtual IP while it has no clients,
+// and gives it up when they get no answer.
+func TestShutOut(t *testing.T) {
+	parallel(t)
+	l, all := vipLab(t, 2, "web", "check: tcp_check "+vipPort+"\n    client-check: tcp_check "+vipPort, "")
+	one, two := all[0], all[1]
+	for _, h := range all {
+		h.startWeb(t)
+		h.startDaemon(t)
+	}
+	one.tableShows(t, "Active")
+	two.says(t, "OK: … server-01", "status")
+
+	run(t, "ip", "netns", "exec", one.ns, "nft", "table inet wall { chain input { type filter hook input priority 0; iifname eth0 drop; }; }")
+	two.waitLog(t, mark{}, "a machine still has a virtual IP", settle)
+	if !one.has(t, vip) {
+		t.Fatal("only the tests of the standby have arrived, and the active host has given up the address")
+	}
+
+	newClient(t, l.plugRouter(t)).wantAnswer(t, "a client gets no answer", two, 2*time.Second)
+	one.says(t, "clients get no answer here", "why", "web", "--story")
+}
+
 // TestReturnBehindFirewall: a host that was replaced comes back, and only ARP reaches it. It still has the virtual IP,
 // and calls no client away from the host that serves.
 func TestReturnBehindFirewall(t *testing.T) {

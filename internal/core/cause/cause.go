@@ -60,6 +60,7 @@ var (
 	Unhealthy   = define("unhealthy", "unhealthy, {can}")
 	Unreachable = define("unreachable", "{detail}, {can}")
 	Superseded  = define("superseded", "{detail}") // and another host asks for the virtual IPs
+	ShutOut     = define("shut-out", "clients get no answer here, as behind a firewall, and a host that this one does not hear asks for the virtual IP")
 	Drained     = define("drained", "an operator sends it away, {can}")
 	Unreached   = define("unreached", "clients do not reach it here ({detail}), {can}")
 	Preempted   = define("preempted", "{node} has a better priority and has been healthy for {detail}")

@@ -45,6 +45,9 @@
 //  2. A node publishes what it intends, and acts on replies from after that (dutyask.go).
 //  3. Of two nodes with the duty, the one stays that probably has the clients (dutyrival.go).
 //
+// Silence alone does not show that a node has stopped serving. So a standby first asks for the VIPs, by ARP or NDP
+// (dutyprobe.go), or else by TCP (dutytrial.go). An active node that answers ARP and no client gives them up (dutyshutout.go).
+//
 // # Rounds
 //
 // StepRounds decides for aliases that older files describe with activity-check. Each node counts

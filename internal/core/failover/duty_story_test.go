@@ -57,6 +57,12 @@ import (
 //	                                   what they know about the VIPs: nothing yet, no machine has them, it has
 //	                                   released them, another host asks for them, or a machine has them.
 //	                                   From then on, the story shows when the node asks
+//	neighbours routed [untried|accepts]
+//	                                   no neighbour can answer, and a SYN gets no answer, has no result yet, or is accepted.
+//	                                   From then on, the story shows when the node tries
+//	neighbours ask                     another host asks for the VIPs, and all links work. From then on, the story
+//	                                   shows when the node watches its clients
+//	syn, answer                        the SYN of a client arrives, or a client gets an answer
 //	kernel ADDR accepts|silent|refuses what its host does with the TCP probe. From then on, the story shows
 //	                                   when the node probes, and when a takeover waits for that
 //	start [after active|standby]       the daemon starts, and continues a run that was active or a standby
@@ -240,11 +246,11 @@ func (p *dutyPlayer) command(w []string) {
 		p.at.Token, _ = strconv.ParseUint(w[1], 10, 64) // ends: 0
 	case "neighbours":
 		p.asks = true
-		switch p.at.Probe = (Probe{Pending: w[1] == "pending", Released: w[1] == "released", Wanted: w[1] == "want"}); w[1] {
-		case "pending", "free", "released", "want":
-		default:
-			p.at.Probe.Holder = w[1]
-		}
+		p.at.Probe = probeOf(w[1:])
+	case "syn":
+		p.at.Clients = p.at.Clients.WithSYN(p.now)
+	case "answer":
+		p.at.Clients = Clients{Answered: p.now}
 	case "kernel":
 		p.kernel[netip.MustParseAddr(w[1])] = w[2]
 	case "silent":
@@ -317,6 +323,37 @@ func (p *dutyPlayer) command(w []string) {
 	}
 }
 
+// probeOf returns what the words after "neighbours" describe.
+func probeOf(words []string) Probe {
+	switch words[0] {
+	case "free":
+		return Probe{}
+	case "pending":
+		return Probe{Pending: true}
+	case "released":
+		return Probe{Released: true}
+	case "ask":
+		return Probe{Asked: true}
+	case "want":
+		return Probe{Asked: true, Wanted: true}
+	case "routed":
+		trial := Trial{HasResult: !slices.Contains(words, "untried")}
+		if slices.Contains(words, "accepts") {
+			trial.Server = netip.MustParseAddrPort("192.0.2.100:80")
+		}
+		return Probe{Routed: true}.With(trial)
+	}
+	return Probe{Holder: words[0]}
+}
+
+// showSwitch shows that a step has begun or ended something.
+func (p *dutyPlayer) showSwitch(was, is bool, begins, ends string) {
+	if was != is {
+		text := map[bool]string{true: begins, false: ends}[is]
+		p.out = append(p.out, fmt.Sprintf("%-7s%s", p.now.Sub(p.start).Round(10*time.Millisecond), text))
+	}
+}
+
 // begin begins a run. The driver publishes the first standing.
 func (p *dutyPlayer) begin(s DutyState) {
 	p.state = s
@@ -378,7 +415,7 @@ func (p *dutyPlayer) step(ev DutyEvent) {
 	held := false
 	var effects []DutyEffect
 	wanted, released := p.state.Lease()
-	probing, before := p.state.Probing, p.state
+	before := p.state
 	p.state, effects = checkedStep(p.t, p.rule, p.state, p.now, p.at, ev)
 	note := func(text string) {
 		if p.rule.Exclusive {
@@ -391,10 +428,11 @@ func (p *dutyPlayer) step(ev DutyEvent) {
 	case free && !released:
 		note("gives the lease back")
 	}
-	if p.asks && p.state.Probing != probing {
-		text := map[bool]string{true: "asks the neighbours", false: "asks no more"}[p.state.Probing]
-		p.out = append(p.out, fmt.Sprintf("%-7s%s", p.now.Sub(p.start).Round(10*time.Millisecond), text))
+	if p.asks {
+		p.showSwitch(before.Probing, p.state.Probing, "asks the neighbours", "asks no more")
 	}
+	p.showSwitch(before.Trying, p.state.Trying, "tries the VIPs", "tries no more")
+	p.showSwitch(before.Watching, p.state.Watching, "watches its clients", "watches no more")
 	p.showKernel(before)
 	published := before.Standing
 	for _, e := range effects {

@@ -58,7 +58,7 @@ func (d *dutyStep) stay() time.Duration {
 		return 0
 	}
 	longest := lastStay
-	if !d.at.Healthy {
+	if !d.at.Healthy || d.isShutOut() {
 		longest = lastOutage
 	}
 	return min(longest, firstStay<<min(d.Circles-2, 5))

@@ -28,8 +28,10 @@ type DutyShell interface {
 	Lease(wanted, released bool)
 	// Probe asks the neighbours who has the VIPs, again and again, or ends that. It is called after each step.
 	Probe(wanted bool)
-	// Offer makes Describe report it if another node asks for the VIPs, or ends that. It is called when that changes.
-	Offer(offered bool)
+	// Try sends SYNs to the VIPs, and WatchClients watches the clients there, or they end that. Each is called
+	// after each step that wants it, and after the next one.
+	Try(wanted bool)
+	WatchClients(wanted bool)
 
 	Publish(Standing)
 	HoldVIPs() error
@@ -295,8 +297,11 @@ func (d *DutyDriver) step(rule DutyRule, s DutyState, ev DutyEvent) DutyState {
 	}
 	d.Shell.Lease(next.Lease())
 	d.Shell.Probe(next.Probing)
-	if next.Offering != s.Offering {
-		d.Shell.Offer(next.Offering)
+	if next.Trying || s.Trying {
+		d.Shell.Try(next.Trying)
+	}
+	if next.Watching || s.Watching {
+		d.Shell.WatchClients(next.Watching)
 	}
 	d.probeKernel(s, next)
 	if held != nil { // after the other effects, which are older

@@ -61,7 +61,8 @@ func (s *dutyShell) Publish(st Standing) {
 func (s *dutyShell) Lease(bool, bool)      {}
 func (s *dutyShell) HoldVIPs() error       { s.note("hold"); return nil }
 func (*dutyShell) Probe(bool)              {}
-func (*dutyShell) Offer(bool)              {}
+func (*dutyShell) Try(bool)                {}
+func (*dutyShell) WatchClients(bool)       {}
 func (*dutyShell) Alarm(cause.Cause)       {}
 func (s *dutyShell) DropVIPs()             { s.note("drop") }
 func (s *dutyShell) AnnounceVIPs()         { s.note("announce") }

@@ -19,6 +19,7 @@ type packet struct {
 	isUDP        bool
 	flags        uint8
 	acknowledged uint32
+	window       uint16
 	hasData      bool
 }
 
@@ -43,6 +44,7 @@ func parse(data []byte) (p packet, ok bool) {
 		p.isUDP = true
 	case protocol == unix.IPPROTO_TCP && len(rest) >= tcpHeader:
 		p.flags, p.acknowledged = rest[13], binary.BigEndian.Uint32(rest[8:])
+		p.window = binary.BigEndian.Uint16(rest[14:])
 		p.hasData = length > int(rest[12]>>4)*4
 	default:
 		return p, false

@@ -33,6 +33,9 @@ type Service struct {
 	// Unrelated are ports that say nothing about the service, unless they are tested.
 	Unrelated []uint16
 	Testers   []netip.Addr
+	// OnlyConnections limits Asked to the SYNs of clients that are no testers. A datagram may need no
+	// answer. The end of a handshake then shows Accepted, too: with direct server return, no SYN-ACK passes here.
+	OnlyConnections bool
 }
 
 // firstEphemeral begins the ports from which Linux opens connections. One of these can have the address of a service as its source.
@@ -80,6 +83,8 @@ type reader struct {
 	Service
 	// flows has what the first outgoing packet of each connection has acknowledged.
 	flows map[flow]uint32
+	// opening has the connections whose SYN has arrived.
+	opening map[flow]bool
 }
 
 // read returns the sign of a packet, or 0.
@@ -88,6 +93,8 @@ func (r *reader) read(data []byte) Sign {
 	arrives, leaves := slices.Contains(r.Addresses, p.to.Addr()), slices.Contains(r.Addresses, p.from.Addr())
 	switch {
 	case !ok, arrives == leaves:
+	case arrives && r.OnlyConnections:
+		return r.readHandshake(p)
 	case arrives && r.isQuestion(p):
 		return Asked
 	case leaves && r.HasClientsAt(p.from.Port()) && p.flags&rst == 0:
@@ -102,6 +109,23 @@ func (r *reader) read(data []byte) Sign {
 func (s Service) isQuestion(p packet) bool {
 	isFirst := p.isUDP || p.flags&(syn|ack) == syn
 	return isFirst && (slices.Contains(s.Ports, p.to.Port()) || s.Ports == nil && slices.Contains(s.Testers, p.from.Addr()))
+}
+
+// readHandshake returns the sign of a packet that arrives, or 0, with OnlyConnections.
+func (r *reader) readHandshake(p packet) Sign {
+	f := flow{p.to, p.from}
+	switch {
+	case p.isUDP, slices.Contains(r.Testers, p.from.Addr()):
+	case r.isQuestion(p):
+		if r.opening == nil || len(r.opening) >= maxFlows {
+			r.opening = map[flow]bool{}
+		}
+		r.opening[f] = true
+		return Asked
+	case r.opening[f] && p.flags&(syn|ack|rst) == ack:
+		return Accepted
+	}
+	return 0
 }
 
 // readAnswer returns the sign of a packet that leaves, or 0. A kernel accepts connections for a server that hangs, and repeats

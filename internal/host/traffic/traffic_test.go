@@ -74,3 +74,56 @@ func TestUnknownPorts(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyConnections(t *testing.T) {
+	const server, client, tester = "10.0.0.100:80", "10.0.0.50:4000", "10.0.0.2:4000"
+	datagram := segment(client, server, 0, 0, 0)
+	datagram[9] = unix.IPPROTO_UDP
+	for name, c := range map[string]struct {
+		packets [][]byte
+		want    []Sign
+	}{
+		"a client is shut out":        {[][]byte{segment(client, server, syn, 0, 0), segment(client, server, syn, 0, 0)}, []Sign{Asked, Asked}},
+		"a tester is shut out":        {[][]byte{segment(tester, server, syn, 0, 0)}, nil},
+		"a tester is accepted":        {[][]byte{segment(tester, server, syn, 0, 0), segment(server, tester, syn|ack, 1, 0)}, []Sign{Accepted}},
+		"a scan of another port":      {[][]byte{segment(client, "10.0.0.100:23", syn, 0, 0)}, nil},
+		"a datagram":                  {[][]byte{datagram}, nil},
+		"direct server return":        {[][]byte{segment(client, server, syn, 0, 0), segment(client, server, ack, 1, 0)}, []Sign{Asked, Accepted}},
+		"an older connection repeats": {[][]byte{segment(client, server, ack, 1, 100)}, nil},
+	} {
+		r := reader{flows: map[flow]uint32{}, Service: Service{
+			Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.100")}, Ports: []uint16{80}, OnlyConnections: true,
+			Testers: []netip.Addr{netip.MustParseAddr("10.0.0.2")},
+		}}
+		var got []Sign
+		for _, p := range c.packets {
+			if sign := r.read(p); sign != 0 {
+				got = append(got, sign)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestAcceptedBy(t *testing.T) {
+	const server, client = "10.0.0.100:80", "10.0.0.2:4000"
+	withWindow := func(b []byte) []byte {
+		binary.BigEndian.PutUint16(b[ipv4Header+14:], 64240)
+		return b
+	}
+	for name, c := range map[string]struct {
+		packet []byte
+		want   bool
+	}{
+		"a server":     {withWindow(segment(server, client, syn|ack, 1, 0)), true},
+		"a SYN proxy":  {segment(server, client, syn|ack, 1, 0), false},
+		"a refusal":    {withWindow(segment(server, client, rst|ack, 1, 0)), false},
+		"another port": {withWindow(segment("10.0.0.100:81", client, syn|ack, 1, 0)), false},
+	} {
+		if got := isAcceptedBy(netip.MustParseAddrPort(server), c.packet); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}

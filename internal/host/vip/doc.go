@@ -12,6 +12,8 @@
 // them back then, see expiry.go. Run restores an address that another program removed, and
 // announces each one to its neighbours: in a short burst after a takeover, then regularly.
 //
+// Before a takeover, it looks for another holder: by ARP and NDP in probe.go, and by TCP in trial.go.
+//
 // After a release, it reports neighbours that still send to this machine: see misdirected.go.
 //
 // What the kernel can only list as a whole is listed once for all aliases: see view.go and batch.go.

@@ -39,7 +39,7 @@ type system interface {
 	// AnnounceTo announces an IPv4 address to one machine alone.
 	AnnounceTo(a address, to net.HardwareAddr) error
 	// Ask asks a neighbour, or with nil all of them, whether it has an address. Listen calls heard for each answer. With only, it
-	// calls heard for claims of these addresses alone, and costs almost nothing.
+	// calls heard for claims of these addresses and for probes alone, and costs almost nothing.
 	Ask(a address, to net.HardwareAddr) error
 	// AskHolder asks a neighbour whether it has an address that this machine has. Only this machine hears the answer.
 	AskHolder(a address, of net.HardwareAddr) error
@@ -70,7 +70,7 @@ type Options struct {
 	// Limit returns the longest lifetime that the virtual IPs of an alias may have now, if there
 	// is a limit: those of an exclusive alias end before its lease. It may be nil.
 	Limit func(alias string) (longest time.Duration, limited bool)
-	// Answered is called when Neighbours or Expired returns something new for an alias. It must return at once. It may be nil.
+	// Answered is called when Neighbours, Tried, Clients or Expired returns something new for an alias. It must return at once. It may be nil.
 	Answered func(alias string)
 	// Virtual reports whether an address is a virtual IP of the cluster, of any alias. It may be nil.
 	Virtual func(netip.Addr) bool
@@ -110,8 +110,11 @@ type Manager struct {
 	probes    map[string]*probe          // by alias
 	questions map[netip.Addr][]*question // of the probes
 	testing   map[*question]bool         // those that may be asking for the gateway
-	offered   map[string]bool            // see Offer
-	wanted    map[string]time.Time       // when another host asked last for virtual IPs of an alias that this one holds
+	asked     map[string]time.Time       // when another host asked last for virtual IPs of an alias that this one holds
+	wanted    map[string]time.Time       // the same, while one of them has no link
+	trials    map[string]*trial          // by alias
+	watches   map[string]*clientWatch    // by alias
+	jobs      []func(context.Context)    // that Run has to start
 	claimants map[claimantKey]*claimant  // see challenge.go
 	deaf      error                      // why Listen failed; the log has it
 	stay      map[netip.Addr]bool        // released virtual IPs that another program has added
@@ -131,7 +134,7 @@ type holding struct {
 	announce announcements
 	retry    time.Time // the earliest time to add it again if it is missing
 	failure  string    // why it is missing, as returned or logged last
-	asked    time.Time // when another host asked for it last, as far as that matters
+	asked    time.Time // when another machine asked for it last
 	recall   recall
 	contest  *contest // another machine may have it, too; nil: none is known
 
@@ -145,9 +148,9 @@ func newManager(o Options, s system) *Manager {
 	return &Manager{
 		Options: o, system: s, view: viewer{system: s}, wake: wake.New(), held: map[netip.Addr]*holding{}, lost: map[config.VIP]time.Time{}, lifetime: lifetime,
 		given: map[string][]config.VIP{}, questions: map[netip.Addr][]*question{}, testing: map[*question]bool{},
-		probes: map[string]*probe{}, offered: map[string]bool{}, wanted: map[string]time.Time{}, expired: map[string]time.Time{},
+		probes: map[string]*probe{}, asked: map[string]time.Time{}, wanted: map[string]time.Time{}, expired: map[string]time.Time{},
 		gone: map[netip.Addr]time.Time{}, stay: map[netip.Addr]bool{}, claimants: map[claimantKey]*claimant{},
-		released: map[netip.Addr]*released{},
+		released: map[netip.Addr]*released{}, trials: map[string]*trial{}, watches: map[string]*clientWatch{},
 	}
 }
 
@@ -221,6 +224,7 @@ func (m *Manager) release(alias string, keep []config.VIP) (ips []netip.Addr) {
 	delete(m.given, alias)
 	if keep == nil {
 		delete(m.expired, alias)
+		delete(m.asked, alias)
 	}
 	return ips
 }

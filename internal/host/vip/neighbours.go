@@ -135,7 +135,7 @@ var neighbourMessages = []unix.SockFilter{
 const maxClaims = 500
 
 // claimsOf returns filters that accept only what the holder of one of these addresses sends: ARP packets from it, and neighbour
-// advertisements with the same last four bytes. With too many addresses, they accept what all neighbours send.
+// advertisements with the same last four bytes. They also accept all probes, which are rare. With too many addresses, they accept what all neighbours send.
 func claimsOf(ips []netip.Addr) (arp, advertisement []unix.SockFilter) {
 	if len(ips) > maxClaims {
 		return nil, neighbourMessages
@@ -143,12 +143,19 @@ func claimsOf(ips []netip.Addr) (arp, advertisement []unix.SockFilter) {
 	arp = []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 4}, // the size of a link address
 		{Code: unix.BPF_MISC | unix.BPF_TAX},
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_IND, K: 8}, // the sender's IP address
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_IND, K: 8},         // the sender's IP address
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: 0, Jf: 1}, // a probe has none
+		{Code: unix.BPF_RET | unix.BPF_K, K: 1 << 16},
 	}
 	advertisement = []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 6}, // the next header
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.IPPROTO_ICMPV6, Jt: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 8},         // the beginning of the source
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: 0, Jf: 3}, // a probe has none
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 40},        // the type
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(ipv6.ICMPTypeNeighborSolicitation), Jf: 1},
+		{Code: unix.BPF_RET | unix.BPF_K, K: 1 << 16},
 		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: 40}, // the type
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: uint32(ipv6.ICMPTypeNeighborAdvertisement), Jt: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: 0},

@@ -63,6 +63,9 @@ type question struct {
 	// heard is when another machine that goes first asked last. If it is a host that asks for it as this one does, rival is when it did so
 	// last, rivalSince when it first did.
 	heard, rival, rivalSince time.Time
+	// routed reports that the holder need not be a neighbour: the address is in no subnet of its
+	// interface, or that interface has no neighbours.
+	routed bool
 }
 
 // due reports whether to send the question now.
@@ -153,6 +156,7 @@ func (p *probe) result(now time.Time, linkName func(int) string) failover.Probe 
 		}
 		r.Rival = r.Rival || i == 0 && now.Before(q.nextRound(q.nextRound(q.rival)).Add(2*probeWait)) && now.Sub(q.rivalSince) < rivalFor
 		r.Pending = r.Pending || !q.known
+		r.Routed = r.Routed || q.routed || q.network != nil
 		r.Released = r.Released || q.answered
 	}
 	r.Released = r.Released && !r.Pending
@@ -173,7 +177,7 @@ func (m *Manager) Ask(alias string, vips []config.VIP) {
 	view := m.view.within(recently) // without addresses, a virtual IP with an interface is asked for
 	for _, v := range vips {
 		if at, link, ok := view.place(v); ok && !v.Prefix.Addr().IsLoopback() && (link != 0 || v.Interface == "") {
-			q := &question{at: at, began: now, gateway: m.gateway(view, at)}
+			q := &question{at: at, began: now, gateway: m.gateway(view, at), routed: !view.isInSubnet(at)}
 			p.questions, m.questions[at.Addr()] = append(p.questions, q), append(m.questions[at.Addr()], q)
 		}
 	}
@@ -215,7 +219,7 @@ func (m *Manager) Neighbours(alias string, vips []config.VIP) failover.Probe {
 	}
 	for _, v := range vips {
 		if !v.Prefix.Addr().IsLoopback() {
-			return failover.Probe{Pending: true, Wanted: time.Since(m.wanted[alias]) < wantedFor}
+			return failover.Probe{Pending: true, Asked: time.Since(m.asked[alias]) < wantedFor, Wanted: time.Since(m.wanted[alias]) < wantedFor}
 		}
 	}
 	return failover.Probe{}
@@ -228,6 +232,7 @@ func (m *Manager) ask(now time.Time) (next time.Time) {
 			if q.due(now) {
 				if err := m.system.Ask(q.asked(), q.to); err != nil || m.deaf != nil {
 					q.known, q.next = true, now.Add(probeRarely) // it cannot be known, and must not keep a service down
+					q.routed = q.routed || errors.Is(err, errNoNeighbours)
 					if err != nil && !errors.Is(err, errNoNeighbours) && m.deaf == nil {
 						m.Log.Warn("could not ask the neighbours for a virtual IP", "address", q.at.Addr(), "error", err)
 					}
@@ -292,25 +297,26 @@ func (m *Manager) heard(c claim) {
 	} else if h == nil && !c.asks && c.ip == m.Self {
 		m.contendOwn(c, now)
 	}
-	if h != nil && c.asks && (m.isBroken(h.alias) || m.offered[h.alias]) {
-		// The other host may have begun to ask before the offer, and asks rarely by now.
-		if pause := now.Sub(h.asked); pause < askedWithin || m.offered[h.alias] && pause < probeRarely+askedWithin {
-			m.wanted[h.alias] = now
-			m.tell(h.alias)
-		}
-		h.asked = now
+	if h != nil && c.asks {
+		m.noteQuestion(h, now)
 	}
 }
 
-// Offer makes Neighbours report it if another host asks for the virtual IPs that this one holds for an alias, or ends that.
-func (m *Manager) Offer(alias string, offered bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.offered[alias] = true; !offered {
-		delete(m.offered, alias)
-		delete(m.wanted, alias)
+// noteQuestion notes that another machine asks for a virtual IP that this host holds. A standby that
+// has asked for a while does so rarely, but still more often than a switch.
+func (m *Manager) noteQuestion(h *holding, now time.Time) {
+	pause := now.Sub(h.asked)
+	h.asked = now
+	if pause < askedWithin && m.isBroken(h.alias) {
+		m.wanted[h.alias] = now
+		m.tell(h.alias)
 	}
-	m.wake.Set()
+	if pause < probeRarely+askedWithin {
+		if now.Sub(m.asked[h.alias]) >= wantedFor {
+			m.tell(h.alias)
+		}
+		m.asked[h.alias] = now
+	}
 }
 
 // isBroken reports whether one of the held virtual IPs of an alias has no link.
@@ -319,8 +325,8 @@ func (m *Manager) isBroken(alias string) bool {
 }
 
 // listens returns what the manager has to hear from the neighbours: everything if it asks them, refuses clients until another host has an
-// address, offers one, or has lost a part of its network, because another host may ask for the rest of its addresses then. Otherwise only who
-// else claims the addresses that it holds, and its own.
+// address, or has lost a part of its network, because another host may ask for the rest of its addresses then. Otherwise only who
+// else claims the addresses that it holds, or its own, and who probes for an address.
 func (m *Manager) listens() (wanted bool, only []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -329,7 +335,7 @@ func (m *Manager) listens() (wanted bool, only []netip.Addr) {
 			return true, nil
 		}
 	}
-	if len(m.probes) > 0 || len(m.offered) > 0 || m.refusing {
+	if len(m.probes) > 0 || m.refusing {
 		return true, nil
 	}
 	if m.claimed == nil {

@@ -135,8 +135,8 @@ func TestAskNetwork(t *testing.T) {
 		system.gateway = netip.MustParseAddr("10.0.0.254")
 		system.neighbours = []*neighbour{{mac: other, all: true}}
 		m.Ask("db", db)
-		wantProbe(t, m, 200*time.Millisecond, failover.Probe{})
-		wantProbe(t, m, time.Minute, failover.Probe{})
+		wantProbe(t, m, 200*time.Millisecond, failover.Probe{Routed: true})
+		wantProbe(t, m, time.Minute, failover.Probe{Routed: true})
 		m.Ask("db", nil)
 
 		holder := failover.Probe{Holder: "10.0.0.100: its link address at eth0 is 02:00:00:00:00:01"}
@@ -235,13 +235,16 @@ func TestWanted(t *testing.T) {
 		wantProbe(t, m, 0, failover.Probe{Pending: true})
 		for range 3 { // a switch looks for its hosts
 			system.send(claim{ip: db[0].Prefix.Addr(), link: 3, from: other, asks: true})
-			wantProbe(t, m, wantedFor/2, failover.Probe{Pending: true})
+			time.Sleep(wantedFor / 2)
+			if m.Neighbours("db", db).Wanted {
+				t.Error("a switch counts as a host")
+			}
 		}
 		for range 2 {
 			system.send(claim{ip: db[0].Prefix.Addr(), link: 3, from: other, asks: true})
 			time.Sleep(probePause)
 		}
-		wantProbe(t, m, 0, failover.Probe{Pending: true, Wanted: true})
+		wantProbe(t, m, 0, failover.Probe{Pending: true, Asked: true, Wanted: true})
 		wantProbe(t, m, 2*time.Second, failover.Probe{Pending: true})
 
 		// The interface is another one since a reload, and works. What was lost before does not matter.
@@ -258,17 +261,12 @@ func TestWanted(t *testing.T) {
 	})
 }
 
-// TestOffer: a host that offers its address hears another one that has been asking for a while, but not a switch.
-func TestOffer(t *testing.T) {
+// TestAsked: a host that holds an address hears another one that has been asking for a while, but not a switch.
+func TestAsked(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *Manager, system *machine, _ *logtest.Log) {
 		run(t, m)
 		if err := m.Hold("db", db); err != nil {
 			t.Fatal(err)
-		}
-		m.Offer("db", true)
-		time.Sleep(time.Second)
-		if system.hearsOnly() != nil {
-			t.Error("the manager does not hear questions")
 		}
 		ask := func(pause time.Duration) {
 			for range 2 {
@@ -279,10 +277,8 @@ func TestOffer(t *testing.T) {
 		ask(time.Second)
 		wantProbe(t, m, 0, failover.Probe{Pending: true})
 		ask(probeRarely)
-		wantProbe(t, m, 0, failover.Probe{Pending: true, Wanted: true})
-		m.Offer("db", false)
-		ask(probePause)
-		wantProbe(t, m, 0, failover.Probe{Pending: true})
+		wantProbe(t, m, 0, failover.Probe{Pending: true, Asked: true})
+		wantProbe(t, m, wantedFor, failover.Probe{Pending: true})
 	})
 }
 

@@ -84,6 +84,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		if wait := m.pause() - time.Since(stepped); wait > 0 {
 			time.Sleep(wait)
 		}
+		m.startJobs(ctx, watch.Go)
 		m.refuse(ctx, watch.Go)
 		m.watchReleased(ctx, watch.Go)
 		listening = m.listen(listening, watch.Go)

@@ -88,6 +88,11 @@ func (v *machineView) place(vip config.VIP) (at address, link int, ok bool) {
 	return at, link, ok
 }
 
+// isInSubnet reports whether an address is in the subnet of one of the host's own addresses on its interface.
+func (v *machineView) isInSubnet(of address) bool {
+	return slices.ContainsFunc(v.own, func(a address) bool { return a.link == of.link && a.Masked().Contains(of.Addr()) })
+}
+
 // index returns the index of an interface, 0 if it does not exist.
 func (v *machineView) index(name string) int {
 	return v.indices.get(name, func(name string) int {

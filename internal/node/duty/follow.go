@@ -13,9 +13,6 @@ import (
 
 // This file has what a duty needs if it follows the primary of another tool.
 
-// Offer is part of [failover.DutyShell].
-func (x *Duty) Offer(offered bool) { x.VIPs.Offer(x.name, offered) }
-
 // Alarm is part of [failover.DutyShell]. Its notices stand for those of a health check, which would be sent for each replica.
 func (x *Duty) Alarm(why cause.Cause) {
 	t := failover.Transition{

@@ -236,7 +236,7 @@ func (c *Local) networkProblems() []problem.Problem {
 
 // failures are why a host loses a duty although it goes on. One that could not take over has no such entry. Of a host that dies, the next
 // active one has the loss.
-var failures = []cause.Cause{cause.Unhealthy, cause.Dying, cause.Late, cause.Unreachable, cause.Unreached, cause.Superseded, cause.Unlinked, cause.LeaseLost, cause.Cut, cause.Stalled, cause.Deaf}
+var failures = []cause.Cause{cause.Unhealthy, cause.Dying, cause.Late, cause.Unreachable, cause.Unreached, cause.ShutOut, cause.Superseded, cause.Unlinked, cause.LeaseLost, cause.Cut, cause.Stalled, cause.Deaf}
 
 // lossOf returns the loss of a duty, and whether the entry is one that still counts.
 func lossOf(e journal.Entry, now time.Time) (l doctor.Loss, counts bool) {

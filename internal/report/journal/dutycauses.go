@@ -25,7 +25,7 @@ var releases = byCode(map[sighting.Code][]cause.Cause{
 	sighting.LinkDown:       {cause.Unreachable, cause.Superseded, cause.Unlinked},
 	sighting.LeaseLost:      {cause.LeaseLost},
 	sighting.Excluded:       {cause.Excluded, cause.Occupied},
-	sighting.Unreached:      {cause.Unreached},
+	sighting.Unreached:      {cause.Unreached, cause.ShutOut},
 	sighting.Dying:          {cause.Dying},
 	sighting.TakeoverFailed: {cause.Failing, cause.Late, cause.Undelivered},
 	sighting.Preempted:      {cause.Preempted, cause.Outranked},

@@ -14,7 +14,7 @@ import (
 // neighbours is how a host asks its neighbours for the VIP. It replaces a part of vip.Manager.
 type neighbours struct {
 	answered func(alias string)
-	asked    atomic.Pointer[time.Time] // when another host asked last for the VIP that this one offers
+	asked    atomic.Pointer[time.Time] // when another host asked last for the VIP that this one holds
 
 	asking struct {
 		sync.Mutex        // guards what follows
@@ -49,13 +49,21 @@ func (a *addresses) Ask(alias string, vips []config.VIP) {
 	}
 }
 
-// Offer makes Neighbours report the questions of other hosts, or ends that.
-func (a *addresses) Offer(alias string, offered bool) {
-	a.asked.Store(nil)
-	a.host.hearQuestion.Store(nil)
-	if offered {
-		a.host.hearQuestion.Store(new(func() { a.asked.Store(new(time.Now())); a.answered(alias) }))
+// hearQuestion notes that another host asks for the VIP that this one holds.
+func (a *addresses) hearQuestion() {
+	isNew := !a.isAsked()
+	a.asked.Store(new(time.Now()))
+	a.mu.Lock()
+	alias := a.alias
+	a.mu.Unlock()
+	if isNew && !a.hasEnded() {
+		a.answered(alias)
 	}
+}
+
+func (a *addresses) isAsked() bool {
+	asked := a.asked.Load()
+	return asked != nil && time.Since(*asked) < time.Second
 }
 
 // Neighbours returns what they know.
@@ -63,23 +71,22 @@ func (a *addresses) Neighbours(_ string, vips []config.VIP) failover.Probe {
 	if len(vips) == 0 {
 		return failover.Probe{}
 	}
-	asked := a.asked.Load()
-	wanted := asked != nil && time.Since(*asked) < time.Second
+	isRouted := a.world.isRouted()
 	s := &a.asking
 	s.Lock()
 	defer s.Unlock()
 	if !s.on {
-		return failover.Probe{Pending: true, Wanted: wanted}
+		return failover.Probe{Pending: true, Asked: a.isAsked()}
 	}
-	return s.now
+	probe := s.now
+	probe.Routed = isRouted
+	return probe
 }
 
 // ask asks once, and again later.
 func (a *addresses) ask(alias string, vip netip.Addr) {
 	holder := a.host.c.neighbourWith(vip, a.host)
-	a.mu.Lock()
-	ended := a.dead || a.ended
-	a.mu.Unlock()
+	ended := a.hasEnded()
 	s := &a.asking
 	s.Lock()
 	if !s.on || ended {
@@ -106,7 +113,6 @@ func (a *addresses) ask(alias string, vip netip.Addr) {
 
 // neighbourWith returns a machine that answers to a host for a virtual IP, "" for none.
 func (c *Cluster) neighbourWith(vip netip.Addr, to *Host) string {
-	holders := c.World.HoldersOf(vip)
 	c.World.mu.Lock()
 	another, silent := c.World.another, c.World.silent
 	c.World.mu.Unlock()
@@ -114,10 +120,7 @@ func (c *Cluster) neighbourWith(vip netip.Addr, to *Host) string {
 		return ""
 	}
 	for _, h := range c.Hosts {
-		h.mu.Lock()
-		connected := h.unplugged.IsZero() && h.unreachable.IsZero()
-		h.mu.Unlock()
-		if h != to && connected && slices.Contains(holders, h.Addr) && c.Net.areNeighbours(to.Addr, h.Addr) {
+		if h.isFoundAt(vip, to) {
 			if hear := h.hearQuestion.Load(); hear != nil {
 				(*hear)()
 			}
@@ -130,7 +133,15 @@ func (c *Cluster) neighbourWith(vip netip.Addr, to *Host) string {
 	return ""
 }
 
-// SilenceNeighbours makes no machine answer for the VIP any more, as if each host had it on a network of its own. So a test
+// isFoundAt reports whether the host has a virtual IP, and packets pass between that and another host.
+func (h *Host) isFoundAt(vip netip.Addr, by *Host) bool {
+	h.mu.Lock()
+	connected := h.unplugged.IsZero() && h.unreachable.IsZero()
+	h.mu.Unlock()
+	return h != by && connected && slices.Contains(h.c.World.HoldersOf(vip), h.Addr) && h.c.Net.areNeighbours(by.Addr, h.Addr)
+}
+
+// SilenceNeighbours makes no machine answer for the VIP any more, not even to a SYN. So a test
 // shows what else keeps a host from taking over.
 func (w *World) SilenceNeighbours() {
 	w.mu.Lock()

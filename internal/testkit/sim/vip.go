@@ -101,6 +101,7 @@ type addresses struct {
 	added time.Time
 	ended bool
 	neighbours
+	silence silence
 }
 
 // kernelKeeps is how long the kernel keeps the VIP after the daemon has ended.

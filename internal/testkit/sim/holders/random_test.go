@@ -148,6 +148,6 @@ func (w *world) faults(h, o *sim.Host, d time.Duration) []fault {
 			during(d, w.Net.Cut(func(a, b netip.Addr) bool { return a != b && a == h.Addr && b == o.Addr }))
 		}},
 		{"firewall drops incoming gossip", func() { during(d, w.Net.Block(into(h))) }},
-		{"firewall drops all but ARP", func() { during(d, w.unreachable(h, w.Net.Block(into(h)))) }},
+		{"firewall drops all but ARP", func() { during(d, w.wall(h)) }},
 	}
 }

@@ -62,7 +62,17 @@ var stories = []struct {
 		during(lasts, h[0].Kill)
 	}, outcome{none: replaced, moves: 1}},
 	{"pair, check is wrong on both", pair, func(w *world, h []*sim.Host) { h[0].TakeOut(); h[1].TakeOut() }, outcome{none: meeting, moves: 1}},
-	{"no gossip reaches a standby", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Block(into(h[1]))) }, outcome{two: lasts}},
+	{"no gossip reaches a standby", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Block(into(h[1]))) }, outcome{}},
+	{"no gossip reaches the holder", trio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Block(into(h[0]))) }, outcome{}},
+	{"routed, no gossip reaches the holder", routedTrio, func(w *world, h []*sim.Host) { during(lasts, w.Net.Block(into(h[0]))) }, outcome{}},
+	{"no gossip reaches an idle holder", trio, func(w *world, h []*sim.Host) {
+		w.locked(func() { w.idle = true })
+		during(lasts, w.Net.Block(into(h[0])))
+	}, outcome{}},
+	{"routed, holder dies", routedTrio, func(w *world, h []*sim.Host) { h[0].Kill() }, outcome{none: replaced, moves: 1}},
+	{"only ARP reaches the holder", trio, func(w *world, h []*sim.Host) { during(2*lasts, w.wall(h[0])) }, outcome{none: replacedIfHeard, moves: 1}},
+	{"pair, only ARP reaches the holder", pair, func(w *world, h []*sim.Host) { during(2*lasts, w.wall(h[0])) }, outcome{none: replacedIfHeard, moves: 1}},
+	{"pair, only ARP reaches the standby", pair, func(w *world, h []*sim.Host) { during(lasts, w.wall(h[1])) }, outcome{}},
 	{"holder and its successor are cut off in turn", setup{hosts: 4}, func(w *world, h []*sim.Host) {
 		back := w.port(h[0])
 		time.Sleep(8 * s)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/testkit/sim"
@@ -39,20 +40,25 @@ type world struct {
 	t          *testing.T
 	candidates []*sim.Host
 
-	mu   sync.Mutex // guards all below
-	seen outcome
-	gap  time.Duration     // the present one
-	away map[*sim.Host]int // faults that keep the client from a host
-	last *sim.Host         // the latest sole holder
+	mu     sync.Mutex // guards all below
+	seen   outcome
+	gap    time.Duration      // the present one
+	away   map[*sim.Host]int  // faults that keep the client from a host
+	walled map[*sim.Host]bool // its firewall drops all that arrives, except ARP
+	last   *sim.Host          // the latest sole holder
 	// excused is until when a host need not serve, and needed until when a move is no needless one.
 	excused map[*sim.Host]time.Time
 	needed  time.Time
+	idle    bool // the client sends nothing
 }
+
+// portCheck only names the port of the service. The simulation replaces the check itself.
+var portCheck, _ = expr.Parse("tcp_check 80")
 
 var noise = netip.MustParseAddr("10.9.9.9")
 
 func newWorld(t *testing.T, u setup, seed uint64) *world {
-	w := &world{Cluster: sim.NewSeededCluster(t, u.hosts+u.others, seed), t: t, away: map[*sim.Host]int{}, excused: map[*sim.Host]time.Time{}}
+	w := &world{Cluster: sim.NewSeededCluster(t, u.hosts+u.others, seed), t: t, away: map[*sim.Host]int{}, walled: map[*sim.Host]bool{}, excused: map[*sim.Host]time.Time{}}
 	w.candidates = w.Hosts[:u.hosts]
 	for _, h := range w.Hosts[u.hosts:] {
 		h.Edit(func(c *config.Config) { c.Aliases, c.HealthChecks = nil, nil })
@@ -61,14 +67,17 @@ func newWorld(t *testing.T, u setup, seed uint64) *world {
 	for _, h := range w.candidates {
 		h.Edit(func(c *config.Config) {
 			c.Aliases[0].Priority = catalog.Master // one file for all, as murakumo init writes it
+			c.HealthChecks[0].Script = portCheck
 			if u.hooks {
 				c.Duties[0].OnActivate, c.Duties[0].OnInactivate = config.Command{"attach"}, config.Command{"detach"}
 			}
 		})
 	}
 	if u.routed {
-		w.World.SilenceNeighbours()
+		w.World.Route()
 	}
+	w.World.SetWays(w.way)
+	w.World.SetInside(w.inside)
 	w.Start()
 	time.Sleep(12 * s)
 	go w.watch(u.noisy, w.Net.Listen(netip.AddrPortFrom(noise, 9)))
@@ -168,6 +177,36 @@ func between(a, b *sim.Host) sim.Rule {
 func (w *world) port(h *sim.Host) func() { return w.unreachable(h, w.Net.Cut(both(h))) }
 func (w *world) deaf(h *sim.Host) func() { return w.unreachable(h, w.Net.Cut(into(h))) }
 func (w *world) mute(h *sim.Host) func() { return w.unreachable(h, w.Net.Cut(outOf(h))) }
+
+// wall gives a host a firewall that drops all that arrives, except ARP.
+func (w *world) wall(h *sim.Host) func() {
+	end := w.unreachable(h, w.Net.Block(into(h)))
+	w.locked(func() { w.walled[h] = true })
+	return func() {
+		end()
+		w.locked(func() { w.walled[h] = false })
+	}
+}
+
+// way returns what becomes of a SYN to the address. A firewall drops the answer, too.
+func (w *world) way(from, holder *sim.Host) sim.Way {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.walled[from] || w.walled[holder] {
+		return sim.Dropped
+	}
+	return sim.Open
+}
+
+// inside returns what a holder sees of the client.
+func (w *world) inside(h *sim.Host) sim.Inside {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.idle {
+		return sim.Inside{}
+	}
+	return sim.Inside{Ignores: w.walled[h], Serves: w.away[h] == 0 && h.Works()}
+}
 
 // pause lets the whole machine stand still.
 func (w *world) pause(h *sim.Host, d time.Duration) { end := w.port(h); h.Stall(d); end() }
