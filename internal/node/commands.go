@@ -83,6 +83,7 @@ func (c *Core) addOrders(names *naming.Names) {
 		Names: names, Local: c.Local, Nonces: nonces, Holds: c.holds,
 	}
 	restarts := &dborders.Restarts{Journal: c.journal, Peers: c.Peers, Names: names, Holds: c.holds, Moves: c.moves}
+	c.moves.BringSlots = restarts.BringSlots
 	c.Orders = &orders.Orders{
 		Names: names, Keys: keys, Holds: c.holds, Moves: c.moves, Drains: c.drains,
 		Restart: restarts.Restart, Replace: c.replacements.Replace,

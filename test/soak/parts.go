@@ -207,7 +207,7 @@ var parts = []part{
 const databaseMutants = "^(database|mysql|program|redis)$"
 
 // versionTests are the tests of the driver that depend on the version of PostgreSQL.
-var versionTests = words("TestCatalog TestConfirm TestCrash TestCursorOnReplica TestNeeds TestSlotAtLowestLevel TestSyncedSlots TestLimits TestLimitsOfCopy TestLockedCatalog TestOverrides TestServers TestStuckShutdown TestStrangers TestWALIsGone TestWraparound")
+var versionTests = words("TestCatalog TestConfirm TestCrash TestCursorOnReplica TestNeeds TestSupplies TestSlotForBusyReplica TestSlotAtLowestLevel TestSyncedSlots TestLimits TestLimitsOfCopy TestLockedCatalog TestOverrides TestServers TestStuckShutdown TestStrangers TestWALIsGone TestWraparound")
 
 // serversOf returns the part that tests the drivers, the README and the set-ups with the servers of another suite of Debian.
 func serversOf(name, suite, system string) part {

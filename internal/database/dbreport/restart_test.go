@@ -81,3 +81,16 @@ func TestLacksChange(t *testing.T) {
 		}
 	}
 }
+
+// The only replica that confirms commits restarts for a slot without them, unless they are strict.
+func TestRestartForSlot(t *testing.T) {
+	all := Members{{Summary: Summary{Role: RolePrimary, Acks: 1, Confirming: []netip.Addr{hostNumber(1)}}}}
+	replica := Member{Host: hostNumber(1), Next: NextStart{Slots: []string{"feed"}}}
+	if !all.LeavesSyncGroup(replica) || all.Cost(replica) != "" {
+		t.Errorf("it does not leave the sync group: %q", all.Cost(replica))
+	}
+	all[0].Strict = true
+	if all.LeavesSyncGroup(replica) || all.Cost(replica) == "" {
+		t.Error("strict commits would wait, or have no copy")
+	}
+}

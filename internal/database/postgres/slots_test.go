@@ -134,6 +134,47 @@ func TestSlotAtLowestLevel(t *testing.T) {
 	expectSubscribed(t, subscriber, two.Confirmed(100, 10))
 }
 
+// TestSlotForBusyReplica: a replica with a client gets a slot by an ordered restart, and the subscriber
+// goes on after a move.
+func TestSlotForBusyReplica(t *testing.T) {
+	needs.OnlySoak(t)
+	t.Parallel()
+	c := newCluster(t, 2, 1)
+	one, two := c.Hosts[0], c.Hosts[1]
+	primary, replica := one.Server.(testServer), two.Server.(testServer)
+	c.Take(0)
+	c.AwaitSettled(0)
+	replica.application(t, "postgres", "postgres")
+	one.Must("CREATE SCHEMA test", "CREATE TABLE test.numbers (n int PRIMARY KEY)", "CREATE PUBLICATION numbers FOR TABLE test.numbers")
+	subscriber := newSingle(t)
+	subscribe(t, c, subscriber)
+	if err := needs.Poll(func() error {
+		due, err := replica.RestartDue(t.Context())
+		if err == nil && due != "a copy of the slot read" {
+			err = fmt.Errorf("a restart is due for %q", due)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if x := replica.examined(t); !x.LacksOnlySlots(primary.examined(t), nil, nil) {
+		t.Errorf("the replica has %+v", x.Supplies)
+	}
+
+	two.Runner.Restart(rules.Restart{RunID: two.Runner.State().Server.RunID, LeavesSyncGroup: true})
+	expectSlot(t, c, "read")
+	c.AwaitSettled(0)
+	if fails := replica.examined(t).Fails(primary.examined(t), nil, nil); fails != "" {
+		t.Errorf("after the restart, %s", fails)
+	}
+	one.Runner.Leave(rules.Leave{Planned: true})
+	if err := <-one.Ended; err != nil {
+		t.Error(err)
+	}
+	c.Take(1)
+	expectSubscribed(t, subscriber, two.Confirmed(0, 10))
+}
+
 // seventeen returns the argument for newServerOf that selects PostgreSQL 17 or later: the server
 // under test if it is that new.
 func seventeen(t *testing.T) string {

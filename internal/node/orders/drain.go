@@ -65,6 +65,13 @@ func (c *Drains) drain(ctx context.Context, o control.Order, user, details strin
 	}
 	steps, withdrawn := c.describeStaying(names, v.moves)
 	steps = append(steps, v.warnings()...)
+	for _, m := range v.moves {
+		brought, err := c.Moves.bringSlots(ctx, w, m, user, prepareTime)
+		if err != nil {
+			return nil, fmt.Errorf("nothing was drained: %w", err)
+		}
+		steps = append(steps, brought...)
+	}
 	if o.DryRun {
 		return append(c.previewMoves(ctx, w, v.moves), steps...), nil
 	}

@@ -104,6 +104,10 @@ func judgeTarget(w plannedWork, a doctor.Assessment, m move) (_ refusal, isUnfit
 		return refusal{alias, fmt.Sprintf(format, args...), kind}, true
 	}
 	fails := w.compared[alias][m.to.Address].Fails
+	getsSlots := w.bringsSlots(alias, m.to)
+	if getsSlots {
+		fails = ""
+	}
 	remote := m.service.Select(isRemote)
 	// Only a move ends a demotion. Whether the host has other faults shows after its waiver.
 	isChosen := w.target.IsValid() && m.to.Unready && m.to.Demoted != 0
@@ -128,7 +132,7 @@ func judgeTarget(w plannedWork, a doctor.Assessment, m move) (_ refusal, isUnfit
 	case w.wantsEqualFiles && m.differsIn != nil:
 		return refuse(targetFails, "%s defines %s in another way than %s. They differ in: %s. mrkmctl doctor has the values",
 			m.to.Label(), alias, m.from.Label(), strings.Join(m.differsIn, ", "))
-	case m.to.Readiness == roster.Ready, isChosen, mayAwaitRestart:
+	case m.to.Readiness == roster.Ready, isChosen, mayAwaitRestart, getsSlots:
 	case m.to.Unready:
 		return refuse(targetFails, "%s would probably fail clients of %s: %s", m.to.Label(), alias, whyUnready(a, alias, m.to))
 	default: // its takeover has failed lately, which no waiver ends

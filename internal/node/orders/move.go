@@ -41,6 +41,7 @@ type Moves struct {
 	Nonces         *Nonces
 	Holds          *Holds
 	Gate           *Gate
+	BringSlots     SlotBringer
 }
 
 // Move moves a duty to another node. All others are held back meanwhile.
@@ -83,9 +84,13 @@ func (c *Moves) moveFor(ctx context.Context, o control.Order, by mover) ([]contr
 	if err != nil {
 		return nil, fmt.Errorf("nothing was moved: %w", err)
 	}
+	brought, err := c.bringSlots(ctx, w, m, by.user, limit)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was moved: %w", err)
+	}
 	if o.DryRun {
 		text := fmt.Sprintf("moves from %s to %s", from.Label(), c.preview(ctx, w, m))
-		return append([]control.Step{{Alias: o.Alias, Text: text}}, v.warnings()...), nil
+		return slices.Concat(brought, []control.Step{{Alias: o.Alias, Text: text}}, v.warnings()), nil
 	}
 	waiver.target = m.to.Address
 	waiver.waiveDoubts(ctx, o.Force)
@@ -100,9 +105,9 @@ func (c *Moves) moveFor(ctx context.Context, o control.Order, by mover) ([]contr
 	}
 	steps, err := c.carryOut(ctx, m, by, v.withdraw)
 	if err != nil || steps[0].Failed {
-		return steps, err
+		return slices.Concat(brought, steps), err
 	}
-	return append(steps, v.warnings()...), nil
+	return slices.Concat(brought, steps, v.warnings()), nil
 }
 
 // expectUnchanged returns an error if the table no longer allows a move. Its preparation can have taken minutes.

@@ -146,11 +146,13 @@ func (w plannedWork) successor(a doctor.Assessment, m move) roster.Candidate {
 	objection := func(c roster.Candidate) int {
 		switch {
 		case leaves(departures, c.Address, s.Name):
-			return 4
-		case w.compared[s.Name][c.Address].Fails != "":
-			return 3
-		case c.Readiness != roster.Ready:
+			return 5
+		case w.bringsSlots(s.Name, c):
 			return 2
+		case w.compared[s.Name][c.Address].Fails != "":
+			return 4
+		case c.Readiness != roster.Ready:
+			return 3
 		case a.Member(c.Address).Unanswered:
 			return 1
 		}
