@@ -21,9 +21,10 @@ func (o RestartOrder) isGiven() bool { return !o.Until.IsZero() }
 // restart handles the order to restart a replica that streams from its primary. An order for another
 // run of the server is outdated, or has been carried out.
 func (s *step) restart(ev Restart) {
+	isStreamingReplica := s.Phase == Replica && s.Server.Streaming
 	switch {
-	case s.Phase != Replica, !s.Server.Streaming, s.env.Paused, s.Server.RunID != ev.RunID:
-	case s.Orders.Restart.isGiven():
+	case !isStreamingReplica || s.env.Paused:
+	case s.Server.RunID != ev.RunID, s.Orders.Restart.isGiven():
 	case ev.LeavesSyncGroup:
 		s.Orders.Restart = RestartOrder{RunID: ev.RunID, Until: s.now.Add(leaveTimeout)}
 	case s.isIdle():
