@@ -50,7 +50,7 @@ alias:
 #    confirm-after: 1
     # standbys test the virtual IP as clients do; if they fail, the service is down
 #    client-check: mysql_check 'monitor'
-    # it then moves to each ready standby once; exclusive services only with true
+    # it moves if clients do not reach its host; exclusive services only with true
 #    move-when-unreached: true
     # programs that run when this host becomes active or inactive, with the arguments
     # `address name active` and `address name inactive`; verify runs regularly on the

@@ -2,6 +2,7 @@ package config
 
 import (
 	"net/netip"
+	"strconv"
 
 	"murakumo/internal/check/expr"
 	"murakumo/internal/config/tree"
@@ -24,7 +25,25 @@ func (l *loader) checkClientCheck(v tree.Value, d *Duty) {
 }
 
 // movesByDefault returns MoveWhenUnreached for a file without that key. To move an exclusive service costs more, so it has to be asked for.
-func (d Duty) movesByDefault() bool { return d.ClientCheck != nil && !d.Exclusive && !d.Follows }
+func (d Duty) movesByDefault() bool { return d.hasKnownAddress() && !d.Exclusive && !d.Follows }
+
+// settleMoves sets what follows from the key move-when-unreached, or from its absence.
+func (d *Duty) settleMoves(isGiven bool) {
+	d.NoProbes = isGiven && !d.MoveWhenUnreached
+	if !isGiven {
+		d.MoveWhenUnreached = d.movesByDefault()
+	}
+}
+
+func (a *aliasEntry) leavesMovesToDefault() bool { return a.unusualMoves() == "" && !a.duty.NoProbes }
+
+// unusualMoves returns the key move-when-unreached, unless it has its default. A false that only ends the probes is no difference between hosts.
+func (a *aliasEntry) unusualMoves() string {
+	if a.duty.MoveWhenUnreached == a.duty.movesByDefault() {
+		return ""
+	}
+	return strconv.FormatBool(a.duty.MoveWhenUnreached)
+}
 
 // SuitsClients reports whether the check of an alias is harmless and right as its client-check, too.
 func SuitsClients(check string) bool {

@@ -159,6 +159,9 @@ func TestEveryDifference(t *testing.T) {
 		}) {
 			continue // nor has a rank check these
 		}
+		if slices.ContainsFunc(next.Duties, func(d Duty) bool { return d.NoProbes && d.MoveWhenUnreached }) {
+			continue // one false sets both
+		}
 		if slices.ContainsFunc(next.Duties, func(d Duty) bool { return d.Fence && d.Units == nil }) {
 			continue // a fence needs units
 		}

@@ -29,8 +29,10 @@ type Duty struct {
 	Cloud Cloud
 	// ClientCheck is what other hosts run against the first VIP; nil: nothing.
 	ClientCheck *expr.Script
-	// MoveWhenUnreached reports that the service moves if that check shows it down.
+	// MoveWhenUnreached reports that the service moves if clients do not reach its active host.
 	MoveWhenUnreached bool
+	// NoProbes reports that the file itself has false for that key. Hosts then do not probe the ports of the service.
+	NoProbes bool
 	// Routes and Rules are on the active node, as long as it has the VIPs.
 	Routes []iproute.Route
 	Rules  []iproute.Rule
@@ -140,8 +142,8 @@ var dutyKeys = slices.Concat([]key[aliasEntry]{
 		"The active node gives up the duty whenever its check fails or its link is down, also if no node can take over, or if moving has not helped. A freeze overrides it."},
 	{"client-check", of(func(a *aliasEntry) **expr.Script { return &a.duty.ClientCheck }, realCheck(scriptText)).with(need{"vip", "needs vip, the address at which other hosts test the service"}), "", AtReload, Equal,
 		"A check that up to three standbys run against the VIP every second, such as `http_get /`. It reports outages ([more](../services/checks.md#client-checks))."},
-	{"move-when-unreached", of(func(a *aliasEntry) *bool { return &a.duty.MoveWhenUnreached }, boolean).unless(func(a *aliasEntry) bool { return a.duty.MoveWhenUnreached == a.duty.movesByDefault() }).with(need{"client-check", "needs client-check, which finds that clients do not reach the service"}), "", AtReload, Equal,
-		"The service moves to each ready standby once when `client-check` shows it down. The default is `true`, but `false` for databases and with `exclusive` ([more](../services/failover.md#clients-do-not-reach-the-active-host))."},
+	{"move-when-unreached", of(func(a *aliasEntry) *bool { return &a.duty.MoveWhenUnreached }, boolean).unless((*aliasEntry).leavesMovesToDefault).comparedAs((*aliasEntry).unusualMoves).with(aDuty), "", AtReload, Equal,
+		"The service moves when clients do not reach its active host. The default is `true`, but `false` for databases and with `exclusive`. A `false` in the file also ends the probes of ports ([more](../services/unreached.md))."},
 	{"units", of(func(a *aliasEntry) *[]string { return &a.duty.Units }, unitList), "", AtReload, Equal,
 		"Units of systemd that run only on the active node. They start in this order, stop in reverse, and are watched ([more](../services/units.md))."},
 	{"devices", of(func(a *aliasEntry) *[]string { return &a.duty.Devices }, deviceList).with(need{"units", "needs units, which use the devices"}), "", AtReload, Own,
@@ -268,9 +270,6 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 	l.readPerSite(given, &e.duty)
 	e.check.Rule.Confirm = min(cmp.Or(e.check.Rule.Confirm, confirmAfter), e.check.Rule.Interval)
 	readUnitRule(has, e)
-	if !has("move-when-unreached") {
-		e.duty.MoveWhenUnreached = e.duty.movesByDefault()
-	}
 	l.readScripts(given, e)
 	if has("check") || has("follow") {
 		e.check.Name, e.check.inAlias = e.Name, true
@@ -291,6 +290,7 @@ func (l *loader) addEntry(c *Config, given map[string]tree.Value, e *aliasEntry)
 			l.Problem(dns.Place, dns.Key, "DNS answers the VIP, which only the active node has: remove the key, or give the hosts' own addresses another alias")
 		}
 		e.duty.FollowDuty = e.duty.FollowDuty || has("vip") || (e.duty.Exclusive || has("units")) && !healthy
+		e.duty.settleMoves(has("move-when-unreached"))
 		c.Duties = append(c.Duties, e.duty)
 	} else if healthy {
 		l.Problem(dns.KeyAt, dns.Key, "%s", aDuty.without)

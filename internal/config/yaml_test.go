@@ -87,6 +87,11 @@ func TestYAMLRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	try(translated)
+	unprobed, err := readAliasWith("move-when-unreached: false")
+	if err != nil {
+		t.Fatal(err)
+	}
+	try(unprobed)
 	try(withVIP(t, "fra", bothSites))
 	for _, key := range slices.Sorted(maps.Keys(keyCases)) {
 		if key == "init-script" {

@@ -127,7 +127,7 @@ func TestOneNameDeleted(t *testing.T) {
 	awaitText(t, historyOf(t, n, "m1", begin), "no incident is recorded")
 }
 
-// TestDefaultRouteLost: the service is degraded, and stays where it is. A host that never had the route is fine.
+// TestDefaultRouteLost: the service is degraded, unless a rule gives its address a route of its own.
 func TestDefaultRouteLost(t *testing.T) {
 	needs.Long(t)
 	if !needs.OwnNetwork(t) {
@@ -141,13 +141,12 @@ func TestDefaultRouteLost(t *testing.T) {
 		}
 	}
 	ip("link set lo up; link add eth0 type veth peer name cable; addr add 10.0.0.1/24 dev eth0; link set eth0 up; link set cable up")
+	ip("route add default via 10.0.0.9")
 	n := runWith(t, "host: 10.0.0.1, server-01\nalias: [{name: web, vip: 10.0.0.100/24}]\n")
 	web := func() string { return explanation(t, n, "web") }
 	const lost, remedy = "server-01 has lost its default route for IPv4", "Restore the route there"
 	awaitText(t, func() string { return fmt.Sprint(n.vips.Has(netip.MustParseAddr("10.0.0.100"))) }, "true")
 	awaitText(t, web, "!"+lost)
-	ip("route add default via 10.0.0.9")
-	awaitText(t, web, "!"+lost) // a look sees the route
 	ip("route del default")
 	awaitText(t, web, "degraded", lost, remedy, "active on server-01")
 	ip("route add default via 10.0.0.9 table 7; rule add from 10.0.0.100 table 7")

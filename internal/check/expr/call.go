@@ -167,6 +167,16 @@ func (s *Script) Addresses() []netip.AddrPort {
 	return all
 }
 
+// TCPAddresses returns those of the [Script.Addresses] that are tested over TCP.
+func (s *Script) TCPAddresses() (all []netip.AddrPort) {
+	s.each(func(c Call) {
+		if a := c.address(); a.IsValid() && !c.usesUDP() {
+			all = append(all, a)
+		}
+	})
+	return all
+}
+
 // HostsAt returns the hosts at which the checks of the script connect to a port, as they are written.
 func (s *Script) HostsAt(port int) (hosts []string) {
 	s.each(func(c Call) {

@@ -86,11 +86,13 @@ func (c Call) reads() bool { return c.Text("method") == "GET" || c.Text("method"
 // A DNS query begins with UDP, so it fails without that.
 func (s *Script) Networks() (tcp, udp bool) {
 	s.each(func(c Call) {
-		isUDP := c.Name == "dns_check" || c.Name == "udp_match"
+		isUDP := c.usesUDP()
 		tcp, udp = tcp || !isUDP, udp || isUDP
 	})
 	return tcp, udp
 }
+
+func (c Call) usesUDP() bool { return c.Name == "dns_check" || c.Name == "udp_match" }
 
 // OnlyConnectsTo reports whether each part of the script tests a port.
 func (s *Script) OnlyConnectsTo(port int) bool {

@@ -52,35 +52,53 @@ type Move struct {
 	IsRoundOver bool
 }
 
+// Why a service stays although its file and the operators allow a move.
+const (
+	roundIsOver = "it has had its round of moves for this hour"
+	noneIsReady = "no standby is ready"
+	oneTester   = "only one host tests it, and that one may be cut off itself"
+)
+
+func stays(why string) Move { return Move{Stays: problem.NotMoved.With(problem.Obstacle{Why: why})} }
+
+// whyNoMove returns why the daemon may not move a service, or "". mayMove is the key move-when-unreached.
+func whyNoMove(s roster.Service, mayMove bool) string {
+	isHeld := func(n roster.Candidate) bool { return n.IsAlive() && (n.Frozen || n.Paused) }
+	switch {
+	case s.Follows():
+		return "it follows another tool"
+	case !mayMove:
+		return "move-when-unreached is off"
+	case slices.ContainsFunc(s.Candidates, isHeld):
+		return "it is frozen or paused"
+	}
+	return ""
+}
+
 // PlanMove returns the plan of the active host.
 func (c ClientCheck) PlanMove(s roster.Service, t Tenure, now time.Time) Move {
 	tests, isProven := c.witnesses()
 	if !isProven || c.Verdict() != NoneReached {
 		return Move{}
 	}
-	stays := func(why string) Move { return Move{Stays: problem.NotMoved.With(problem.Obstacle{Why: why})} }
 	has := func(is func(roster.Candidate) bool) bool { return slices.ContainsFunc(s.Candidates, is) }
 	targets := moveTargets(s, !t.IsRoundOver)
 	isRoundOver := len(targets) == 0 && (t.IsRoundOver || has(func(n roster.Candidate) bool { return n.Tried && !n.Own }))
 	// A host that is ready again may have been left in an earlier outage, so nothing shows that it would not help.
 	mayHelp := !t.IsRoundOver && has(func(n roster.Candidate) bool { return !n.Own && n.Tried && n.Readiness == roster.Ready })
-	switch {
-	case s.Follows():
-		return stays("it follows another tool")
-	case !t.MayMove:
-		return stays("move-when-unreached is off")
-	case has(func(n roster.Candidate) bool { return n.IsAlive() && (n.Frozen || n.Paused) }):
-		return stays("it is frozen or paused")
+	switch why := whyNoMove(s, t.MayMove); {
+	case why != "":
+		return stays(why)
 	case !c.isCertain(tests, t, now):
 		return Move{}
 	case isRoundOver && !t.WasReached && !mayHelp:
 		return Move{Stays: problem.MovingDidNotHelp.With(problem.None{}), IsRoundOver: true}
 	case isRoundOver, t.WasReached && has(func(n roster.Candidate) bool { return n.Tried && n.Own }):
-		return stays("it has had its round of moves for this hour")
+		return stays(roundIsOver)
 	case len(targets) == 0:
-		return stays("no standby is ready")
+		return stays(noneIsReady)
 	case len(tests) == 1 && !c.Active.Ignores && c.Active.Failures < ConfirmingFailures: // clients can be rare
-		return stays("only one host tests it, and that one may be cut off itself")
+		return stays(oneTester)
 	}
 	return Move{Targets: targets}
 }

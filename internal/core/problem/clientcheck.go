@@ -69,7 +69,7 @@ var (
 	LeftUnreached = Define[Tests](Row{
 		Code: "left-unreached", Kind: KindService, Severity: Warning, Effect: Doubts, Firsthand: true, Journaled: true, Explains: []Code{FailedWhileActive.Code},
 		Title: "{alias} has left {host}, because clients did not reach it there", Reason: "{detail}",
-		Remedy: "Nothing tests a standby from outside, so {host} goes last now. Look at its firewall, and at the address at which the service listens. " +
+		Remedy: "No client-check tests a standby, so {host} goes last now. Look at its firewall, and at the address at which the service listens. " +
 			"When that is repaired, or was not the cause, run there: systemctl reload murakumo",
 	})
 	// ClosedAtVIP proves no outage: a rule of the kernel can redirect the port, or it can be that of an agent.
@@ -84,7 +84,7 @@ var (
 	FailedWhileActive = Define[Tests](Row{
 		Code: "failed-while-active", Kind: KindService, Severity: Info, Journaled: true,
 		Title: "the client-check of {alias} failed at {host} until another host took over", Reason: "{detail}",
-		Remedy: "If that fault is still there, {alias} is down again when it returns to {host}: nothing tests a standby from outside. " +
+		Remedy: "If that fault is still there, {alias} is down again when it returns to {host}: no client-check tests a standby. " +
 			"Look at what differs there, such as the firewall, or the address at which the service listens. " +
 			"This report ends when {host} is active again, when its daemon restarts, or after a day.",
 	})

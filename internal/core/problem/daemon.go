@@ -55,7 +55,7 @@ var (
 		Code: "loopback-only", Kind: KindService, Severity: Warning, NoticedLate: true, Explains: []Code{ClosedAtVIP.Code},
 		Title:  "port {port} of {alias} on {host} is now open only at {address}",
 		Reason: "the check passes there, but clients on other machines are probably refused",
-		Remedy: "Let that server listen at its other addresses again: ss -tlpn shows it. No failover follows from this. " +
+		Remedy: "Let that server listen at its other addresses again: ss -tlpn shows it. " +
 			"If only this host needs that port now, restart the daemon to end this warning.",
 		TryMove: true,
 	})

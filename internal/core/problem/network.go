@@ -19,11 +19,13 @@ var OfBackends = []Code{NoBackend.Code, OnlyBackups.Code, BackendOut.Code, Backe
 // andRoutes ends a remedy for lost packets: nothing tells a firewall from a wrong route on the way, or from packets that come too late.
 const andRoutes = " If it is, look for a saturated link, and at the routes between them: ip route get ADDRESS"
 
+const restoreRoute = "Restore the route there: ip route. If you have removed the route on purpose, restart the daemon to end this warning."
+
 // The rows.
 var (
 	LinkDown = Define[Link](Row{
 		Code: "cut-off", Kind: KindUnreachable, Severity: Warning, Effect: Stops, Firsthand: true,
-		Explains: append([]Code{NoUpstream.Code, NoNames.Code, QueriesFail.Code, DomainsFail.Code, DefaultRouteLost.Code, VIPMissing.Code, RouteMissing.Code, NoticesWait.Code, SecondaryDeaf.Code}, ofOutside...),
+		Explains: append([]Code{NoUpstream.Code, NoNames.Code, QueriesFail.Code, DomainsFail.Code, DefaultRouteLost.Code, PortUnreached.Code, VIPMissing.Code, RouteMissing.Code, NoticesWait.Code, SecondaryDeaf.Code}, ofOutside...),
 		Title:    "{host}: {link}",
 		Remedy:   "Look there at the cable, its port on the switch, and the interface with its netmask: ip addr",
 	})
@@ -33,11 +35,22 @@ var (
 		Title: "the loopback interface of {host} is down", Reason: "no program or check there can connect to an address of that host",
 		Remedy: "Run there: ip link set lo up",
 	})
+	// DefaultRouteLost has its effect only while another candidate has the route.
 	DefaultRouteLost = Define[LostRoute](Row{
-		Code: "default-route-lost", Kind: KindService, Severity: Warning, Clients: SomeClients, After: settling, NoticedLate: true,
+		Code: "default-route-lost", Kind: KindService, Severity: Warning, Effect: Doubts, Clients: SomeClients, After: settling, NoticedLate: true,
 		Title: "{host} has lost its default route for {family}", Reason: "clients of {alias} that it reached by that route get no response",
-		Remedy: "Restore the route there: ip route. No failover follows from this; if another host has its route, move {alias} there. " +
-			"If you have removed the route on purpose, restart the daemon to end this warning.",
+		Remedy: restoreRoute,
+	})
+	StandbyRouteLost = DefaultRouteLost.If("the host is a standby", Row{
+		Reason: "another host of {alias} has that route",
+		Remedy: restoreRoute,
+	})
+	// PortUnreached harms clients only on an active host that has lost the port, and serves nobody.
+	PortUnreached = Define[ProbedPort](Row{
+		Code: "port-unreached", Kind: KindService, Severity: Warning, Effect: Doubts, NoticedLate: true, Explains: []Code{FailedWhileActive.Code},
+		Title: "port {port} of {alias} is closed on {host}, and open on another host", Reason: "{detail}",
+		Remedy: "Look at the firewall of {host}, and at the addresses at which the server listens: ss -tlpn. Other hosts try that port at the host's own address. " +
+			"If only clients may connect, keep the other hosts out on all of them, or end these probes with move-when-unreached: false.",
 	})
 	NoRoute = Define[PathFault](Row{
 		Code: "no-route", Kind: KindUnreachable, Severity: Warning, Spread: Path, Explains: append([]Code{Alone.Code, NoReport.Code}, ofPaths...),
@@ -86,7 +99,16 @@ type (
 	// Link says which network link of a host is down.
 	Link struct{ Link string }
 	// LostRoute is an alias, and the family of its virtual IPs that have no default route: IPv4 or IPv6.
-	LostRoute struct{ Alias, Family string }
+	LostRoute struct {
+		Alias, Family string
+		Since         time.Time
+	}
+	// ProbedPort is a port of a service, and what the probes of other hosts get there.
+	ProbedPort struct {
+		Alias, Detail string
+		Port          uint16
+		Since         time.Time
+	}
 	// PathFault is a fault on the way to the gossip port of another host.
 	PathFault struct {
 		Peer   netip.Addr

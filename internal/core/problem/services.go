@@ -64,7 +64,7 @@ var (
 var (
 	CheckFails = Define[AliasDetail](Row{
 		Code: "check-fails", Kind: KindService, Severity: Info, Effect: Stops, Firsthand: true, Journaled: true, Alert: "MurakumoServiceUnhealthy", FromLastGood: true,
-		Explains: []Code{OnlyCopy.Code, Unfollowing.Code},
+		Explains: []Code{OnlyCopy.Code, Unfollowing.Code, PortUnreached.Code},
 		Title:    "the check of {alias} fails on {host}", Reason: "{detail}",
 		Remedy: "Repair the service on {host}, or its check. To test it there: mrkmctl check {alias}",
 	})

@@ -40,6 +40,13 @@ func (d *DefaultRoutes) Look() (isCut func(own netip.Addr) bool) {
 	}
 }
 
+// Present reports for which families this machine has a default route now.
+func (*DefaultRoutes) Present() (hasIPv4, hasIPv6 bool) {
+	_, err4 := netlink.RouteGet(beyond4.AsSlice())
+	_, err6 := netlink.RouteGet(beyond6.AsSlice())
+	return err4 == nil, err6 == nil
+}
+
 // hasLost reports whether the route to an address is gone, and notes in had if it is there. Only the main table
 // counts for had: the route of a VPN comes and goes.
 func hasLost(had *atomic.Bool, to netip.Addr) bool {

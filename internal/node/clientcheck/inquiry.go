@@ -3,7 +3,6 @@ package clientcheck
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -19,9 +18,8 @@ import (
 // Inspector looks at a service from its active host.
 type Inspector struct {
 	// Test runs the client check at the virtual IP of this host.
-	Test Probe
-	// Watch is [traffic.Watch].
-	Watch func(context.Context, traffic.Service, func(traffic.Sign)) error
+	Test  Probe
+	Watch WatchFunc
 }
 
 // RealInspector returns the inspector of this machine.
@@ -29,18 +27,13 @@ func RealInspector(cfg func() *config.Config) Inspector {
 	return Inspector{Watch: traffic.Watch, Test: func(ctx context.Context, d config.Duty) error { return runAtVIP(ctx, d, cfg()) }}
 }
 
-// watchPause is the time without a look at packets after a client was served.
-const watchPause = 2 * time.Second
-
 // inquiry has what the host has found. The lock of the observer guards it.
 type inquiry struct {
 	end   context.CancelFunc
 	found availability.Witness
 	// tested is the beginning of the latest own test that has ended.
-	tested time.Time
-	// quietSince is since when the host has watched without seeing a client served; zero: it does not watch.
-	quietSince        time.Time
-	isAsked, accepted bool
+	tested  time.Time
+	packets Packets
 }
 
 // witness returns what the inquiry shows. It may be nil.
@@ -48,10 +41,7 @@ func (q *inquiry) witness(now time.Time) (w availability.Witness) {
 	if q == nil {
 		return w
 	}
-	if w = q.found; !q.quietSince.IsZero() {
-		w.Quiet, w.Ignores = now.Sub(q.quietSince), q.isAsked && !q.accepted
-	}
-	return w
+	return q.packets.AddTo(q.found, now)
 }
 
 // inquire begins the inquiries that are due, and ends the others.
@@ -74,7 +64,7 @@ func (o *Observer) inquire(ctx context.Context, running *sync.WaitGroup) {
 		q, watched := &inquiry{end: end}, o.watchedService(c)
 		w.inquiry, o.inquiring[w] = q, true
 		running.Go(func() { o.testHere(ctx, running, q, alias) })
-		running.Go(func() { o.watchPackets(ctx, q, watched) })
+		running.Go(func() { q.packets.Watch(ctx, o.Inspector.Watch, watched) })
 	}
 }
 
@@ -86,9 +76,7 @@ func (o *Observer) watchedService(c clientCheck) (s traffic.Service) {
 	if recall(o.State, c).proven == c.fingerprint && !c.duty.ClientCheck.RunsProgram() {
 		s.Ports, s.Unrelated = c.duty.ClientCheck.Ports(), c.hostPorts
 	}
-	for _, n := range roster.ServiceOf(o.View(), c.duty.Name, nil).Candidates {
-		s.Testers = append(s.Testers, append([]netip.Addr{n.Address}, n.OwnAddresses...)...)
-	}
+	s.Testers = CandidateAddresses(roster.ServiceOf(o.View(), c.duty.Name, nil))
 	return s
 }
 
@@ -125,38 +113,6 @@ func (q *inquiry) noteTest(began time.Time, err error) {
 	} else {
 		q.found.Failures++
 		q.found.HasFailed = true
-	}
-}
-
-// watchPackets notes what the packets of a service show, until ctx is done. While it cannot watch, they show nothing.
-func (o *Observer) watchPackets(ctx context.Context, q *inquiry, s traffic.Service) {
-	change := func(f func()) {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		f()
-	}
-	for ctx.Err() == nil {
-		change(func() { q.quietSince = time.Now() })
-		seen := map[traffic.Sign]bool{}
-		_ = o.Inspector.Watch(ctx, s, func(sign traffic.Sign) {
-			if !seen[sign] { // a flood must not keep the lock busy
-				seen[sign] = true
-				change(func() { q.noteSign(sign) })
-			}
-		})
-		change(func() { q.quietSince = time.Time{} })
-		pause(ctx, watchPause)
-	}
-}
-
-func (q *inquiry) noteSign(sign traffic.Sign) {
-	switch sign {
-	case traffic.Asked:
-		q.isAsked = true
-	case traffic.Accepted:
-		q.accepted = true
-	case traffic.Served:
-		q.found.HasServed = true
 	}
 }
 

@@ -13,9 +13,6 @@ import (
 
 // This file carries out [availability.ClientCheck.PlanMove].
 
-// The pause after a move that has left the service here doubles from the first to the second.
-const firstRetry, lastRetry = 2 * time.Second, time.Minute
-
 // moving is what a watch knows about moves during one outage.
 type moving struct {
 	plan availability.Move
@@ -24,10 +21,7 @@ type moving struct {
 	isRoundOver bool
 	// isAnnounced reports that the plan has had targets in an earlier round of polls.
 	isAnnounced bool
-	// refusal is why the latest move was not made, and retryAt when the next one may begin.
-	refusal error
-	retryAt time.Time
-	pause   time.Duration
+	attempts    availability.Attempts
 }
 
 // planMove updates the plan of a watch that has just been judged, and adds to its problem why the service stays.
@@ -52,15 +46,10 @@ func (o *Observer) planMove(c clientCheck, w *watch, now time.Time) {
 		o.NoteRoundOver(alias)
 		o.Changed.Set()
 	}
-	p, stays := &w.problems[i], w.plan.Stays
-	if len(w.plan.Targets) > 0 && w.refusal != nil {
-		stays = problem.NotMoved.With(problem.Obstacle{Why: w.refusal.Error()})
-	}
+	p := w.attempts.Explain(w.problems[i], w.plan)
+	p.TryMove = p.TryMove && !w.plan.IsRoundOver
+	w.problems[i] = p
 	w.failure = problem.Tests{Alias: alias, Detail: p.Arguments["detail"], Since: p.Since}
-	if problem.NotMoved.In(stays) { // a fault without a remedy shows only as a part of the reason
-		p.Reason, p.Arguments["stays"] = p.Reason+"; {stays}", stays[0].Reason
-	}
-	p.Faults, p.TryMove = slices.Concat(p.Faults, stays), p.TryMove && !w.plan.IsRoundOver
 }
 
 // move begins the moves that are due, one at a time for each alias.
@@ -68,7 +57,7 @@ func (o *Observer) move(ctx context.Context, running *sync.WaitGroup) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for alias, w := range o.watches {
-		if len(w.plan.Targets) == 0 || o.moves[alias] || time.Now().Before(w.retryAt) {
+		if len(w.plan.Targets) == 0 || o.moves[alias] || !w.attempts.IsDue(time.Now()) {
 			continue
 		}
 		if !w.isAnnounced { // one more round, so that the next host and the history know of the outage
@@ -91,8 +80,7 @@ func (o *Observer) move(ctx context.Context, running *sync.WaitGroup) {
 			o.mu.Lock()
 			defer o.mu.Unlock()
 			delete(o.moves, alias)
-			w.pause = min(max(2*w.pause, firstRetry), lastRetry)
-			w.refusal, w.retryAt = err, time.Now().Add(w.pause)
+			w.attempts.Note(err, time.Now())
 		})
 	}
 }

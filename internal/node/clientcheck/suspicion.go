@@ -8,8 +8,8 @@ import (
 	"murakumo/internal/core/problem"
 )
 
-// This file remembers an outage that has ended because the service left this host. Nothing tests a standby
-// from outside, so nothing shows whether the fault is still there.
+// This file remembers an outage that has ended because the service left this host. No client check tests a
+// standby, so nothing shows whether the fault is still there.
 
 const (
 	// awaitsNextHost is how long a suspicion waits for the first test result at the next active host.
@@ -28,7 +28,7 @@ type suspicion struct {
 // suspicionAfter returns the suspicion that a watch leaves when the service goes, or nil.
 func suspicionAfter(w *watch, now time.Time) *suspicion {
 	i := slices.IndexFunc(w.problems, func(p problem.Problem) bool { return p.Code == problem.Unreached.Code })
-	goesLast := w.isAnnounced && w.refusal == nil // after the daemon's own move, which has a warning instead
+	goesLast := w.isAnnounced && w.attempts.Refusal == nil // after the daemon's own move, which has a warning instead
 	if i < 0 || w.expected != working || w.byActive || goesLast {
 		return nil
 	}

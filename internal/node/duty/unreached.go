@@ -58,6 +58,14 @@ func (d *Duties) NoteSharedFault(alias string) {
 	}
 }
 
+// NoteExplained takes that a problem of this host shows why clients have not reached it. The host goes last
+// while that problem lasts, and needs no reload after the repair.
+func (d *Duties) NoteExplained(alias string) {
+	if x := d.single.Get(alias); x != nil {
+		x.endUnreached()
+	}
+}
+
 // NoteOutage takes since when clients do not reach this host. A move is often over before the journal has that state, so the release dates it.
 func (d *Duties) NoteOutage(alias string, since time.Time) {
 	if x := d.single.Get(alias); x != nil {

@@ -207,7 +207,6 @@ func (c *Local) networkProblems() []problem.Problem {
 		if machine.LoopbackIsDown() {
 			all = append(all, problem.LoopbackDown.With(problem.None{}))
 		}
-		all = append(all, c.lostRoutes()...)
 	}
 	for m := range v.Members() {
 		life := c.Gossip.Life(m.Owner)

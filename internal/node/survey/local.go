@@ -78,7 +78,6 @@ type Local struct {
 	raised, full, files, voters, measured, dryRuns problem.Set
 	recurrences                                    problem.Recurrences
 	measuredAt, dryRunAt                           atomic.Pointer[time.Time]
-	defaultRoutes                                  machine.DefaultRoutes
 	// lasting has what was not up at the latest look of WatchStates.
 	lasting atomic.Pointer[[]availability.Period]
 	overdue atomic.Int32 // how many hosts send no heartbeats

@@ -3,7 +3,6 @@ package survey
 import (
 	"murakumo/internal/cluster/gossip"
 	"murakumo/internal/core/catalog"
-	"murakumo/internal/core/problem"
 	"murakumo/internal/host/machine"
 )
 
@@ -27,28 +26,4 @@ func (c *Local) overlap(host catalog.Owner) string {
 		return ""
 	}
 	return machine.Overlap(c.View().Self(), host)
-}
-
-// lostRoutes returns the services of this host whose virtual IPs have lost their default route. Nothing moves because
-// of that: all hosts can have lost it, and the clients can all be in the subnet.
-func (c *Local) lostRoutes() (all []problem.Problem) {
-	isCut := c.defaultRoutes.Look()
-	if isCut == nil {
-		return nil
-	}
-	for _, d := range c.Config().Duties {
-		if own, _ := c.Names.Service(d.Name).Candidate(c.View().Self()); !own.Serves() {
-			continue
-		}
-		for _, v := range d.VIPs {
-			lost := problem.LostRoute{Alias: d.Name, Family: "IPv6"}
-			if v.Prefix.Addr().Is4() {
-				lost.Family = "IPv4"
-			}
-			if isCut(v.Prefix.Addr()) {
-				all = append(all, problem.DefaultRouteLost.With(lost))
-			}
-		}
-	}
-	return all
 }
