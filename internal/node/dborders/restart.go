@@ -57,6 +57,9 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 	}
 	steps, withdraw, err := c.Moves.PassRestart(ctx, o, all)
 	defer withdraw()
+	if err == nil && !o.Force {
+		err = c.refuseLostChange(o.Alias, all)
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -101,6 +104,19 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		steps[len(steps)-1].Failed = true
 	}
 	return steps, nil
+}
+
+// refuseLostChange returns an error if the move of the primary would take its change from the clients.
+func (c *Restarts) refuseLostChange(alias string, all dbreport.Members) error {
+	for _, m := range all.Due() {
+		if m.Role != dbreport.RolePrimary {
+			continue
+		}
+		if _, refusal := c.successor(alias, all, m); refusal != "" {
+			return control.Errorf(control.Conflict, "no server of %s was restarted: %s", alias, refusal)
+		}
+	}
+	return nil
 }
 
 // movePrimary moves the primary to a replica that has the change for which it is to restart.
@@ -202,13 +218,6 @@ func (c *Restarts) planRestart(ctx context.Context, o control.Order) (dbreport.M
 		return refuse("the daemon does not start servers of this kind. Restart the replicas yourself, one at a time. Then run mrkmctl move " + alias + ", and restart the old primary")
 	} else if why != "" {
 		return refuse(why + ". To see what each host does: mrkmctl why " + alias)
-	}
-	for _, m := range all.Due() {
-		if m.Role == dbreport.RolePrimary && !o.Force {
-			if _, refusal := c.successor(alias, all, m); refusal != "" {
-				return refuse(refusal)
-			}
-		}
 	}
 	return all, nil
 }
