@@ -71,7 +71,7 @@ func moveBehindPartition(t *testing.T, l *lab, o *observer) {
 	l.unplug(t, client)
 	l.unplug(t, standby)
 	run(t, "ip", "-n", client.ns, "neighbour", "replace", vip, "lladdr", macOf(active), "dev", "eth0", "nud", "stale")
-	active.mrkmctl(t, "drain")
+	active.mrkmctl(t, "drain", "web") // the quorum needs this host, so only the service may go
 	wait(t, what+": the address moves", 15*time.Second, func() string { return want(fmt.Sprint(o.holder() == next), "true") })
 	time.Sleep(5500 * time.Millisecond)
 	l.plugAgain(t, client)

@@ -47,7 +47,7 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		steps = append(steps, control.Step{Alias: o.Alias, Text: fmt.Sprintf(format, args...)})
 	}
 	c.awaitNewcomers(ctx, o.Alias)
-	all, err := c.planRestart(ctx, o)
+	all, err := c.planRestart(ctx, o.Alias)
 	switch {
 	case err != nil:
 		return nil, err
@@ -55,7 +55,7 @@ func (c *Restarts) Restart(ctx context.Context, o control.Order, user string) (s
 		say("no server waits for a restart")
 		return steps, nil
 	}
-	steps, withdraw, err := c.Moves.PassRestart(ctx, o, all)
+	steps, withdraw, err := c.Moves.PassRestart(ctx, o, all, c.lostChange(o.Alias, all))
 	defer withdraw()
 	if err == nil && !o.Force {
 		err = c.refuseLostChange(o.Alias, all)
@@ -131,6 +131,16 @@ func (c *Restarts) movePrimary(
 	return c.Moves.Move(ctx, control.Order{Alias: o.Alias, To: to, Force: o.Force}, user, begin)
 }
 
+// lostChange returns why clients would not get the change for which the primary is to restart, or "".
+func (c *Restarts) lostChange(alias string, all dbreport.Members) (why string) {
+	for _, m := range all.Due() {
+		if m.Role == dbreport.RolePrimary {
+			_, why = c.successor(alias, all, m)
+		}
+	}
+	return why
+}
+
 // successor returns the host to which the primary has to move, so that clients get its change. It
 // returns "" if any host will do, and a refusal if all that could take over lack the change.
 func (c *Restarts) successor(alias string, all dbreport.Members, primary dbreport.Member) (to, refusal string) {
@@ -200,8 +210,7 @@ func (c *Restarts) awaitCatchUp(ctx context.Context, alias string, next dbreport
 }
 
 // planRestart returns the members of an alias, or why none of them can restart now.
-func (c *Restarts) planRestart(ctx context.Context, o control.Order) (dbreport.Members, error) {
-	alias := o.Alias
+func (c *Restarts) planRestart(ctx context.Context, alias string) (dbreport.Members, error) {
 	refuse := func(why string) (dbreport.Members, error) {
 		return nil, control.Errorf(control.Conflict, "no server of %s was restarted: %s", alias, why)
 	}

@@ -10,8 +10,10 @@ import (
 
 // PassRestart leads the restart of the servers that wait for it through the gate, with the move of their primary.
 // The caller has to call withdraw when the replicas have restarted.
-func (c *Moves) PassRestart(ctx context.Context, o control.Order, servers dbreport.Members) (warnings []control.Step, withdraw func(), _ error) {
-	w := plannedWork{action: control.Restart, alias: o.Alias, servers: servers, isDryRun: o.DryRun, isForced: o.Force}
+func (c *Moves) PassRestart(
+	ctx context.Context, o control.Order, servers dbreport.Members, lostChange string,
+) (warnings []control.Step, withdraw func(), _ error) {
+	w := plannedWork{action: control.Restart, alias: o.Alias, servers: servers, lostChange: lostChange, isDryRun: o.DryRun, isForced: o.Force}
 	for _, m := range servers.Due() {
 		if m.Role == dbreport.RolePrimary {
 			w.host = m.Host

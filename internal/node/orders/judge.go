@@ -223,6 +223,9 @@ func judgeRestart(w plannedWork, a doctor.Assessment) (all []refusal) {
 			all = append(all, r)
 		}
 	}
+	if w.lostChange != "" {
+		all = append(all, refusal{alias: w.alias, text: w.lostChange})
+	}
 	for _, m := range w.servers {
 		if leaves(w.rivals(a), m.Host, w.alias) {
 			all = append(all, refusal{alias: w.alias, text: "another command takes " + m.Name + " out now"})

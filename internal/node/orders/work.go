@@ -24,8 +24,9 @@ type plannedWork struct {
 	alias string
 	// target is the host to which the service has to move. Without one, the gate chooses.
 	target netip.Addr
-	// servers are those of the database that restarts.
-	servers dbreport.Members
+	// servers are those of the database that restarts. lostChange is why each next primary would lack the change.
+	servers    dbreport.Members
+	lostChange string
 	// compared is what the replicas of each database that moves have just found.
 	compared map[string]comparisons
 	// wantsEqualFiles reports that the target has to define the service as the active host does. A drain
