@@ -407,7 +407,7 @@ func deleteAddresses(t *testing.T, _ *mixedCluster, m *mishap) { m.host.flushAli
 // The commands of an operator may be refused during other faults. Only what clients get afterwards counts.
 
 func drainHost(t *testing.T, _ *mixedCluster, m *mishap) {
-	m.host.mrkmctl(t, "drain")
+	m.host.mrkmctl(t, "drain", "--force")
 	time.Sleep(m.lasts)
 	m.host.mrkmctl(t, "undrain", "--no-wait")
 }
