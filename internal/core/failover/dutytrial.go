@@ -23,6 +23,7 @@ func (p Probe) With(t Trial) Probe {
 	p.Tried = t.HasResult
 	if p.Holder == "" && t.Server.IsValid() {
 		p.Holder = "another machine accepts connections at " + t.Server.String()
+		p.Link = t.Server.String()
 	}
 	return p
 }

@@ -66,8 +66,8 @@ type Report struct {
 	// Hold is drain, move or freeze if the obstacle is an order of an operator, and reserved if the
 	// node never takes over by itself.
 	Hold cause.Order `json:"hold,omitempty"`
-	// Holder is the MAC address of the machine that has a virtual IP, if that is the obstacle. Links
-	// are the MAC addresses of this node.
+	// Holder is the MAC address of the machine that has a virtual IP, if that is the obstacle. If only
+	// a SYN was answered, it is the address and port. Links are the MAC addresses of this node.
 	Holder string   `json:"holder,omitempty"`
 	Links  []string `json:"links,omitempty"`
 	// Unreachable is why clients do not reach the alias on this node, such as a network link that is down.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"murakumo/internal/config"
 	"murakumo/internal/core/availability"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
@@ -26,6 +27,39 @@ func TestBlockedGossipIsNoOutage(t *testing.T) {
 		wantWords(t, historyOn(t, last, sim.Service, begin).Text(), "did not hear it", "!was down")
 		return active
 	})
+}
+
+// TestBlockedGossipInRoutedNetwork: no neighbour answers for the virtual IP, but a SYN does. With ignore-neighbours, nobody sends one.
+func TestBlockedGossipInRoutedNetwork(t *testing.T) {
+	for name, ignores := range map[string]bool{"default": false, "ignore-neighbours": true} {
+		t.Run(name, func(t *testing.T) {
+			routed := func(c *sim.Cluster) {
+				c.World.Route()
+				c.CheckPort()
+				for _, h := range c.Hosts {
+					h.Edit(func(cfg *config.Config) { cfg.Duties[0].IgnoreNeighbours = ignores })
+				}
+			}
+			oneActiveWith(t, routed, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				active, last, begin := c.Hosts[0], c.Hosts[2], time.Now()
+				heal := c.Net.Block(func(from, to netip.Addr) bool { return from == active.Addr || to == active.Addr })
+				time.Sleep(30 * time.Second)
+				if _, _, moves := c.World.VIPTimes(begin); ignores != (moves > 0) {
+					t.Errorf("%d takeovers", moves)
+				}
+				if !ignores {
+					wantWords(t, whyText(t, last), "another machine accepts connections at 10.0.0.200:80",
+						"No host takes over while another machine answers for the virtual IP.", "!DOWN")
+				}
+				heal()
+				time.Sleep(20 * time.Second)
+				if ignores {
+					return c.Hosts[1] // it had more company
+				}
+				return active
+			})
+		})
+	}
 }
 
 // TestMuteActiveHost: nothing leaves the active host during a freeze. It learns that from the heartbeats of the others.
