@@ -77,7 +77,7 @@ func TestShutOut(t *testing.T) {
 	two.says(t, "OK: … server-01", "status")
 
 	run(t, "ip", "netns", "exec", one.ns, "nft", "table inet wall { chain input { type filter hook input priority 0; iifname eth0 drop; }; }")
-	two.waitLog(t, mark{}, "a machine still has a virtual IP", settle)
+	two.waitLog(t, mark{}, "this alias needs attention", settle) // it has asked for the address for 6 s
 	if !one.has(t, vip) {
 		t.Fatal("only the tests of the standby have arrived, and the active host has given up the address")
 	}

@@ -32,14 +32,16 @@ func command(t *testing.T, program string, arguments ...string) {
 	}
 }
 
-// serve opens port 80 at all addresses.
+// serve opens port 80 at all addresses. Without an address on lo, Go would not use IPv6 by itself.
 func serve(t *testing.T) {
-	server, err := net.Listen("tcp", ":80")
-	if err != nil {
-		t.Error(err)
-		return
+	for _, network := range []string{"tcp4", "tcp6"} {
+		server, err := net.Listen(network, ":80")
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		t.Cleanup(func() { server.Close() })
 	}
-	t.Cleanup(func() { server.Close() })
 }
 
 // routedServer returns another host with a server. The routes to 192.0.2.0/24 and 2001:db8::/64 lead there.

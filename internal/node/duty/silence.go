@@ -2,7 +2,6 @@ package duty
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 
 	"murakumo/internal/config"
@@ -35,7 +34,7 @@ func (x *Duty) describeVIPs(at *failover.Situation) {
 		at.Clients = x.VIPs.Clients(x.name)
 	}
 	isRouted := at.Probe.Routed || cfg.Cloud.IsSet()
-	at.Probe.Routed = isRouted && len(x.trialTargets()) > 0
+	at.Probe.Routed = isRouted && len(x.ports()) > 0
 	if at.Probe.Routed {
 		at.Probe = at.Probe.With(x.VIPs.Tried(x.name))
 	}
@@ -52,10 +51,8 @@ func (x *Duty) Try(wanted bool) {
 
 // trialTargets returns each virtual IP with each port of the service.
 func (x *Duty) trialTargets() (targets []netip.AddrPort) {
-	cfg := x.cfg.Load()
-	ports := servicePorts(x.Config(), cfg)
-	for _, v := range cfg.VIPs {
-		for _, port := range ports {
+	for _, v := range x.cfg.Load().VIPs {
+		for _, port := range x.ports() {
 			targets = append(targets, netip.AddrPortFrom(v.Prefix.Addr(), port))
 		}
 	}
@@ -74,12 +71,12 @@ func (x *Duty) WatchClients(wanted bool) {
 // watchedService returns the packets that show whether clients get through. The SYNs of candidates
 // show nothing: a firewall may keep only those hosts out.
 func (x *Duty) watchedService() traffic.Service {
-	file, cfg := x.Config(), x.cfg.Load()
+	file := x.Config()
 	service := traffic.Service{
-		Ports: servicePorts(file, cfg), OnlyConnections: true,
+		Ports: x.ports(), OnlyConnections: true,
 		Unrelated: []uint16{sshPort, file.Gossip.Port, file.HTTP.Port()},
 	}
-	for _, v := range cfg.VIPs {
+	for _, v := range x.cfg.Load().VIPs {
 		service.Addresses = append(service.Addresses, v.Prefix.Addr())
 	}
 	for _, c := range roster.ServiceOf(x.Catalog.View(), x.name, nil).Candidates {
@@ -88,24 +85,16 @@ func (x *Duty) watchedService() traffic.Service {
 	return service
 }
 
-// servicePorts returns the ports that the file names for a service: those of its check, of its
-// client check, and of the TCP listeners at its virtual IPs.
-func servicePorts(file *config.Config, cfg *config.Duty) (ports []uint16) {
-	for _, h := range file.HealthChecks {
-		if h.Name == cfg.Name && h.Script != nil {
-			ports = append(ports, h.Script.Ports()...)
+// servicePorts returns by alias the ports at which clients connect to its virtual IPs.
+func servicePorts(cfg *config.Config) map[string][]uint16 {
+	all := map[string][]uint16{}
+	for _, e := range cfg.Exposures() {
+		if len(e.Duty.VIPs) > 0 {
+			all[e.Duty.Name] = e.Ports
 		}
 	}
-	if cfg.ClientCheck != nil {
-		ports = append(ports, cfg.ClientCheck.Ports()...)
-	}
-	for _, p := range file.Proxies {
-		at := p.Listen.Addr()
-		isAtVIP := slices.ContainsFunc(cfg.VIPs, func(v config.VIP) bool { return v.Prefix.Addr() == at })
-		if !p.UDP && (isAtVIP || at.IsUnspecified()) {
-			ports = append(ports, p.Listen.Port())
-		}
-	}
-	slices.Sort(ports)
-	return slices.Compact(ports)
+	return all
 }
+
+// ports returns those of [servicePorts] for this alias.
+func (x *Duty) ports() []uint16 { return (*x.allPorts.Load())[x.name] }

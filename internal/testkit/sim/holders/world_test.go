@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"murakumo/internal/check/expr"
 	"murakumo/internal/config"
 	"murakumo/internal/core/catalog"
 	"murakumo/internal/testkit/sim"
@@ -52,9 +51,6 @@ type world struct {
 	idle    bool // the client sends nothing
 }
 
-// portCheck only names the port of the service. The simulation replaces the check itself.
-var portCheck, _ = expr.Parse("tcp_check 80")
-
 var noise = netip.MustParseAddr("10.9.9.9")
 
 func newWorld(t *testing.T, u setup, seed uint64) *world {
@@ -67,7 +63,6 @@ func newWorld(t *testing.T, u setup, seed uint64) *world {
 	for _, h := range w.candidates {
 		h.Edit(func(c *config.Config) {
 			c.Aliases[0].Priority = catalog.Master // one file for all, as murakumo init writes it
-			c.HealthChecks[0].Script = portCheck
 			if u.hooks {
 				c.Duties[0].OnActivate, c.Duties[0].OnInactivate = config.Command{"attach"}, config.Command{"detach"}
 			}
@@ -76,6 +71,7 @@ func newWorld(t *testing.T, u setup, seed uint64) *world {
 	if u.routed {
 		w.World.Route()
 	}
+	w.CheckPort()
 	w.World.SetWays(w.way)
 	w.World.SetInside(w.inside)
 	w.Start()
@@ -182,8 +178,10 @@ func (w *world) mute(h *sim.Host) func() { return w.unreachable(h, w.Net.Cut(out
 func (w *world) wall(h *sim.Host) func() {
 	end := w.unreachable(h, w.Net.Block(into(h)))
 	w.locked(func() { w.walled[h] = true })
+	h.SetPortWay(sim.Dropped)
 	return func() {
 		end()
+		h.SetPortWay(sim.Open)
 		w.locked(func() { w.walled[h] = false })
 	}
 }
