@@ -36,7 +36,7 @@ func TestClientCheck(t *testing.T) {
 	drop("10.0.0.0/24")
 	blocked := time.Now()
 	client.wantAnswer(t, "all clients are shut out", two, 5*time.Second)
-	two.says(t, "web has left server-01, because clients did not reach it there", "why", "web")
+	two.says(t, "port "+vipPort+" of web is closed on server-01", "why", "web")
 	isOutage := func(p availability.Period) bool { return p.State == availability.Down }
 	if periods := three.endedPeriods(t, blocked); !slices.ContainsFunc(periods, isOutage) {
 		t.Errorf("the history has no outage: %+v", periods)
