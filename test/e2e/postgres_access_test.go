@@ -50,6 +50,7 @@ func TestPostgresAccess(t *testing.T) {
 	prints(first, "mrkmctl drain db --dry-run", "STAYS HERE")
 	first.sh(t, "echo shared_buffers = 17MB >>"+folder+"conf.d/test.conf")
 	prints(first, "mrkmctl restart db", "would fail clients")
+	first.sh(t, "sed -i /17MB/d "+folder+"conf.d/test.conf")
 	prints(first, "mrkmctl status", "pg-2 (not ready, replica")
 	if wrong := first.is("primary"); wrong != "" {
 		t.Fatal(wrong)
