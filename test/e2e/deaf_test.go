@@ -83,7 +83,7 @@ func TestShutOut(t *testing.T) {
 	}
 
 	newClient(t, l.plugRouter(t)).wantAnswer(t, "a client gets no answer", two, 2*time.Second)
-	one.says(t, "clients get no answer here", "why", "web", "--story")
+	one.says(t, "clients get no answer here", "why", "web", "--since", "1h", "--story")
 }
 
 // TestReturnBehindFirewall: a host that was replaced comes back, and only ARP reaches it. It still has the virtual IP,
