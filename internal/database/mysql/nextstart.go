@@ -28,13 +28,17 @@ func (s *Server) NextStart(ctx context.Context) (dbreport.NextStart, error) {
 	if err != nil {
 		return dbreport.NextStart{}, err
 	}
+	isOverridden := map[string]bool{} // by our option file
+	for _, r := range requiredOf(c.maria, inOptionFile...) {
+		isOverridden[synonyms.Replace(string(r.name))] = true
+	}
 	var next dbreport.NextStart
 	written := map[string]dbreport.Choice{}
 	// Only the server knows which names are settings. Any other word can be a secret.
 	for _, row := range rows {
 		name := synonyms.Replace(strings.ToLower(row[0]))
 		line := o.last(name, "")
-		if line.File == "" || line.File == s.install.optionFile || mayDiffer(name) {
+		if line.File == "" || line.File == s.install.optionFile || isOverridden[name] || mayDiffer(name) {
 			continue
 		}
 		written[name] = dbreport.Choice{Setting: dbreport.Setting{Value: spelledOut(line.Value)}, Typed: row[2] == "1"}
