@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"murakumo/internal/config"
+	"murakumo/internal/core/roster"
 	"murakumo/internal/report/control"
 	"murakumo/internal/testkit/sim"
 )
@@ -124,12 +125,18 @@ func TestLastBackendsAtOnce(t *testing.T) {
 	}
 }
 
-// TestPairAtOnce: the active host and its only standby are drained at the same time. Only one may stop its server.
+// TestPairAtOnce: the active host and its only standby are drained at the same time. Only one is drained afterwards.
 func TestPairAtOnce(t *testing.T) {
 	oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		drained := drainAtOnce(t, c, drainService)
 		if len(drained) > 1 {
 			t.Fatal("both drains have passed")
+		}
+		for _, h := range c.Hosts {
+			own, _ := roster.ServiceOf(h.View(), sim.Service, nil).Candidate(h.Addr)
+			if own.Drained && !slices.Contains(drained, h) {
+				t.Errorf("%v is drained, although its command has failed", h.Addr)
+			}
 		}
 		if slices.Contains(drained, c.Hosts[0]) {
 			return c.Hosts[1]
