@@ -22,10 +22,12 @@ var runs = flag.Int("runs", 0, "how many random schedules to run, if not as usua
 // longGap is more than two takeovers.
 const longGap = 6 * s
 
-// In the 200 schedules from this seed on, 0.11 had so many with a long gap, and so many needless moves.
+// In the 200 schedules from this seed on, 0.12 had so many with a long gap, so many needless moves,
+// and two holders for so long.
 const (
-	measuredSeed, measured             = 5000, 200
-	releasedLongGaps, releasedNeedless = 46, 56
+	measuredSeed, measured             = 91000, 200
+	releasedLongGaps, releasedNeedless = 21, 48
+	releasedTwo                        = 259 * s
 )
 
 // TestRandom: one holder is left after each schedule.
@@ -33,22 +35,24 @@ func TestRandom(t *testing.T) {
 	measure(t, needs.Seed(t), cmp.Or(*runs, needs.Size(2, 8, measured)))
 }
 
-// TestTargets: the same schedules have a third fewer long gaps than with 0.11, and no more needless moves. Pairs have
-// more of these than with 0.11, and larger clusters half as many.
+// TestTargets: the same schedules have two thirds fewer long gaps than with 0.12, no more needless
+// moves, and two holders for at most two thirds of the time.
 func TestTargets(t *testing.T) {
 	needs.OnlySoak(t)
-	longGaps, needless := measure(t, measuredSeed, measured)
-	if most := releasedLongGaps * 2 / 3; longGaps > most {
+	longGaps, sum := measure(t, measuredSeed, measured)
+	if most := releasedLongGaps / 3; longGaps > most {
 		t.Errorf("%d schedules have a long gap, want at most %d", longGaps, most)
 	}
-	if most := releasedNeedless; needless > most {
-		t.Errorf("%d needless moves, want at most %d", needless, most)
+	if most := releasedNeedless; sum.needless > most {
+		t.Errorf("%d needless moves, want at most %d", sum.needless, most)
+	}
+	if most := releasedTwo * 2 / 3; sum.two > most {
+		t.Errorf("two holders for %v, want at most %v", sum.two, most)
 	}
 }
 
 // measure runs n schedules, and logs their totals.
-func measure(t *testing.T, first uint64, n int) (longGaps, needless int) {
-	var sum outcome
+func measure(t *testing.T, first uint64, n int) (longGaps int, sum outcome) {
 	inPairs := 0
 	for seed := first; seed < first+uint64(n); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -66,7 +70,7 @@ func measure(t *testing.T, first uint64, n int) (longGaps, needless int) {
 	}
 	t.Logf("%d schedules, %d with a gap over %v; no holder for %v, two for %v; %d needless moves, %d of them in pairs",
 		n, longGaps, longGap, sum.none, sum.two, sum.needless, inPairs)
-	return longGaps, sum.needless
+	return longGaps, sum
 }
 
 // schedule has up to eight faults in about a minute. They overlap, and half of them hit the holder.
