@@ -228,6 +228,12 @@ func RoleOf(r catalog.Record) Role {
 // IsActive reports whether the host is alive and active.
 func (c Candidate) IsActive() bool { return c.IsAlive() && c.Role == Active }
 
+// IsStandingBy reports whether the host is alive, and is a standby or only goes last.
+func (c Candidate) IsStandingBy() bool {
+	goesLast := c.Role == Inactive && c.Healthy && c.Unready
+	return c.IsAlive() && (c.Role == Standby || goesLast)
+}
+
 // HasDuty reports whether the host is alive, and is active or about to be.
 func (c Candidate) HasDuty() bool { return c.IsAlive() && (c.Role == Active || c.Role == Starting) }
 

@@ -39,7 +39,7 @@ func (c Candidate) Word() string {
 		return "never takes over"
 	case c.Frozen:
 		return "frozen"
-	case c.Role == Standby && c.Readiness != Ready:
+	case c.IsStandingBy() && c.Readiness != Ready:
 		return "not ready"
 	}
 	return c.Role.String()

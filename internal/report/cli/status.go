@@ -273,8 +273,6 @@ func partText(h control.Part) string {
 	switch {
 	case !h.Healthy && (h.State == string(control.Active) || h.State == string(control.Inactive) && h.Database == nil):
 		notes = append(notes, string(control.Unhealthy))
-	case h.State == string(control.Inactive) && h.Healthy && h.Database != nil && h.Database.Unready != "":
-		notes = append(notes, "not ready")
 	case h.State != string(control.Active):
 		notes = append(notes, h.State)
 	}

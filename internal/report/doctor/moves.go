@@ -124,7 +124,7 @@ func (x *search) adviseOtherListener(f *fault, s roster.Service, faults aliasInd
 		return
 	}
 	offer := cure + "the standbys. To try one of them: mrkmctl move " + string(shell.Word(s.Name))
-	allWork := len(working) == len(s.Select(func(c roster.Candidate) bool { return c.IsAlive() && c.Role == roster.Standby }))
+	allWork := len(working) == len(s.Select(roster.Candidate.IsStandingBy))
 	if next, _ := s.Next(); !allWork || x.harmOn(next, s) == problem.AllClients {
 		name := x.name(working[0].Address)
 		offer = cure + name + ". To try that host: mrkmctl move " + string(shell.Word(s.Name)) + " " + string(shell.Word(name))

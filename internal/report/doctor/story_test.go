@@ -232,6 +232,7 @@ func publishVerdict(service roster.Service, c *roster.Candidate) {
 	if c.FailsClients && hindrance.Judge([]problem.Problem{{Fails: []string{service.Name}}}, facts).GoesLast {
 		c.Failed = true
 		c.Unready = true
+		c.Role = roster.Inactive
 	}
 }
 

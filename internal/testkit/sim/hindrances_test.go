@@ -22,6 +22,7 @@ func TestStandbyWithoutBackendGoesLast(t *testing.T) {
 		time.Sleep(noticedWithin)
 		c.Hosts[0].Kill()
 		c.Within(4*time.Second, "the host with a backend takes over", func() string { return c.Acts(c.Hosts[2]) })
+		wantWords(t, statusText(t, c.Hosts[2]), "server-02 (not ready)")
 		wantWords(t, whyText(t, c.Hosts[2]), "healthy, but the listener front on server-02 has no backend")
 		c.Hosts[2].Kill()
 		c.Within(4*time.Second, "the last host takes over, and as soon", func() string { return c.Acts(c.Hosts[1]) })
