@@ -91,16 +91,14 @@ func TestFaultOfAllHostsChangesNothing(t *testing.T) {
 
 // TestFaultOfAllHostsBeginsNoRound: clients reach no host, and no other host has a backend either.
 func TestFaultOfAllHostsBeginsNoRound(t *testing.T) {
-	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
-		time.Sleep(time.Minute)
+	oneActiveWith(t, movesWhenUnreached, func(t *testing.T, c *sim.Cluster) *sim.Host {
 		for _, h := range c.Hosts {
 			h.LoseBackend(true)
 		}
 		time.Sleep(noticedWithin)
 		start := time.Now()
-		c.World.SetWays(func(_, _ *sim.Host) sim.Way { return sim.Refused })
-		c.World.SetInside(func(*sim.Host) sim.Inside { return sim.Inside{Fails: true} })
-		time.Sleep(2 * time.Minute)
+		firewallOn(c, c.Hosts...)
+		time.Sleep(time.Minute)
 		wantTimes(t, c, start, 0, 0, 0)
 		return c.Hosts[0]
 	})
