@@ -63,7 +63,7 @@ func (h *Host) Keepalived(text string) []string {
 	path, pid := h.Write("keepalived.conf", text), filepath.Join(h.Dir, "pid")
 	os.Remove(pid) // as after a boot: keepalived refuses to start when it finds one
 	os.Remove(pid + "-vrrp")
-	return []string{"keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", path, "--pid", pid, "--vrrp_pid", pid + "-vrrp"}
+	return []string{"keepalived", "--dont-fork", "--log-console", "--vrrp", "--use-file", path, "--pid", pid, "--vrrp_pid", pid + "-vrrp", "--bfd_pid", pid + "-bfd"}
 }
 
 // Unplug takes the link of eth0 away.
