@@ -23,7 +23,8 @@ const (
 )
 
 // TestFailoverLaw: if status has said "FAILOVER to X" for some seconds, and then only the active host dies,
-// X takes over and clients are served. The faults before that are random, and stay.
+// X takes over and clients are served. The faults before that are random, and stay, except those of the network.
+// With a cut between two standbys, the death leaves a partition, and status does not foresee that.
 func TestFailoverLaw(t *testing.T) {
 	randomStories(t, needs.Size(2, 4, 100), func(t *testing.T, seed uint64) {
 		c := chaos{t: t, begin: time.Now(), random: rand.New(rand.NewPCG(seed, 0)), removed: map[*sim.Host]bool{}}
@@ -45,7 +46,8 @@ func TestFailoverLaw(t *testing.T) {
 					c.fault(c.host())
 				}
 			}
-			c.Net.SetLoss(0) // no status knows which packets will get lost
+			c.did("the network works")
+			c.healNetwork()
 			if active, next := c.awaitPromise(); next != nil {
 				c.expectTakeover(active, next)
 				kept++
