@@ -42,7 +42,18 @@ func TestRouted(t *testing.T) {
 			e.undo(active)
 		}
 	}
-	active, _ := x.awaitRoles(t)
+	active, standby := x.awaitRoles(t)
+	if needs.Soak() {
+		active.sh(t, "nft 'table ip wall { chain input { type filter hook input priority 0; th dport 10870 drop; th sport 10870 drop; }; }'")
+		until(t, "the standby finds the server behind the blocked gossip", settle, func() string {
+			text, _ := standby.Command("mrkmctl", "why", "web").CombinedOutput()
+			return lacks(string(text), "another machine accepts connections at 192.0.2.100:80")
+		})
+		hold(t, "the standby waits", 5*time.Second, func() string {
+			addresses, _ := standby.Command("ip", "address").CombinedOutput()
+			return either(strings.Contains(string(addresses), "192.0.2.100/"), "it has the address")
+		})
+	}
 	c.wantAnswer(t, "the end", &host{name: active.Name}, 50*time.Millisecond)
 }
 
