@@ -29,10 +29,10 @@ func (p Probe) With(t Trial) Probe {
 }
 
 // needsTrial reports whether a SYN-ACK from the VIPs would keep this node waiting.
-// For an exclusive alias it would not: the lease decides.
+// For an exclusive alias it would not: the lease decides. Nor with follow: a demoted server accepts connections, too.
 func (d *dutyStep) needsTrial() bool {
 	_, found := d.find(d.mayServeUnheard)
-	return found && d.at.Probe.Routed && !d.rule.Exclusive
+	return found && d.at.Probe.Routed && !d.rule.Exclusive && !d.rule.Follows
 }
 
 // mayServeUnheard reports whether a candidate is silent, and served when it was heard last. A kernel
