@@ -99,6 +99,7 @@ func (g *Gate) pass(ctx context.Context, w plannedWork) verdict {
 		e := g.collect(ctx, w, end)
 		for _, m := range g.leaving(ctx, w) {
 			m.to = w.successor(e.Assessment, m)
+			m.endsOutage = w.endsOutage(e.Assessment, m.service.Name)
 			e.moves = append(e.moves, m)
 		}
 		g.try(ctx, w, e.Assessment, e.moves)

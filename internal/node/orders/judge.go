@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"murakumo/internal/core/availability"
 	"murakumo/internal/core/problem"
 	"murakumo/internal/core/roster"
 	"murakumo/internal/lib/shell"
@@ -70,9 +69,8 @@ func judgeMove(w plannedWork, a doctor.Assessment, m move) (all []refusal) {
 	if m.loss != "" {
 		refuse("%s would not come back as a replica: %s", m.from.Label(), m.loss)
 	}
-	s, _ := a.Service(alias)
-	if s.State == availability.Down && w.action == control.Drain && !w.isStop() {
-		return all // it is the way out of an outage, and has no clients to lose
+	if w.endsOutage(a, alias) {
+		return all
 	}
 	if voters, isLost := lostVotes(a, m); isLost {
 		refuse("%s has no quorum, and no vote from %s. To see why: mrkmctl arbiter", m.from.Label(), voters)

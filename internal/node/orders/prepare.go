@@ -111,7 +111,7 @@ func (c *Moves) prepareDrain(ctx context.Context, w plannedWork, m move, user st
 	alias := m.service.Name
 	waiver := &waiver{moves: c, alias: alias, user: user, target: m.to.Address, lasts: prepareTime + moveTime}
 	endWaiver := func() { waiver.end(ctx) }
-	if w.isForced && m.to.Readiness == roster.Doubtful {
+	if (w.isForced || m.endsOutage) && m.to.Readiness == roster.Doubtful {
 		waiver.waiveDoubts(ctx, true)
 	}
 	if waiver.candidate(c.View()).Readiness != roster.Ready { // it moves as soon as a host is ready

@@ -29,7 +29,7 @@ func (w plannedWork) bringsSlots(alias string, host roster.Candidate) bool {
 // the step that tells of it, or none if no slot is missing.
 func (c *Moves) bringSlots(ctx context.Context, w plannedWork, m move, user string, limit time.Duration) ([]control.Step, error) {
 	alias, target := m.service.Name, m.to
-	if !w.bringsSlots(alias, target) {
+	if m.endsOutage || !w.bringsSlots(alias, target) {
 		return nil, nil
 	}
 	bringing, cancel := context.WithTimeout(ctx, limit)

@@ -108,6 +108,8 @@ func leaves(intents []doctor.Intent, host netip.Addr, alias string) bool {
 type move struct {
 	service  roster.Service   // as the table shows it, by which the hosts decide
 	from, to roster.Candidate // to has no address if no host could take over
+	// endsOutage reports that a drain leads out of an outage. It has no clients to lose, so any target will do.
+	endsOutage bool
 	// The rest is what hosts have just found; see [Gate.try].
 	differsIn  []string // the keys in which the files of both hosts differ
 	inCloud    bool
@@ -130,6 +132,12 @@ func (m move) skipsNext() bool {
 func (w plannedWork) missesTarget(a doctor.Assessment, m move) bool {
 	s, _ := a.Service(m.service.Name)
 	return a.Member(m.to.Address).Unanswered && s.State != availability.Down && !w.isUrgent
+}
+
+// endsOutage reports whether the work drains one service that is down.
+func (w plannedWork) endsOutage(a doctor.Assessment, alias string) bool {
+	s, _ := a.Service(alias)
+	return s.State == availability.Down && w.action == control.Drain && !w.isStop()
 }
 
 // successor returns the host to which the work leads the service of a move, or the zero value.

@@ -239,3 +239,18 @@ func TestNewClientCheck(t *testing.T) {
 		return active
 	})
 }
+
+// TestDrainEndsOutage: clients reach nothing at the active host, so even a standby that goes last is better.
+func TestDrainEndsOutage(t *testing.T) {
+	oneActiveWith(t, clientCheck(goodCheck), func(t *testing.T, c *sim.Cluster) *sim.Host {
+		c.Hosts[1].LoseBackend(true)
+		c.Hosts[2].LoseBackend(true)
+		time.Sleep(noticedWithin)
+		blockAt(c, c.Hosts[0], sim.Refused)
+		time.Sleep(noticed + time.Second)
+		wantWords(t, statusText(t, c.Hosts[0]), "mysql-server down")
+		wantWords(t, order(t, c.Hosts[0], control.Order{Action: control.Drain, Alias: sim.Service}), "server-02 is active")
+		c.Within(time.Second, "the standby takes over", func() string { return c.Acts(c.Hosts[1]) })
+		return c.Hosts[1]
+	})
+}
