@@ -35,7 +35,7 @@ var (
 	lacksSlot = problem.DefineFault[lacking](problem.FaultRow{
 		Code: "lacks-slot", Title: "a logical replication slot has no copy, so its consumer would stop",
 		Reason: "it lacks {names}",
-		Remedy: "Let mrkmctl restart or mrkmctl move copy it to a replica. " +
+		Remedy: "A planned move or restart copies it to a replica. " +
 			"That needs room in max_replication_slots there and, before PostgreSQL 19, wal_level = logical.",
 	})
 	lacksUser = problem.DefineFault[lacking](problem.FaultRow{
