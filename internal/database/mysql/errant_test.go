@@ -18,7 +18,7 @@ func TestMaintenanceOnReplica(t *testing.T) {
 	one, two := c.Hosts[0], c.Hosts[1]
 	s := two.Server.(testServer)
 	one.Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
-	c.Expect(1, one.Confirmed(0, 2), all)
+	c.AwaitRows(1, one.Confirmed(0, 2), all)
 	if !s.install.maria { // MySQL refuses ANALYZE on a replica unless somebody does this
 		two.Must("SET GLOBAL super_read_only = 0")
 	}

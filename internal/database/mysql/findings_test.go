@@ -21,7 +21,7 @@ func pairWithRows(t *testing.T) (c *servertest.Cluster, rows []string) {
 	c.AwaitSettled(0)
 	c.Hosts[0].Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
 	rows = c.Hosts[0].Confirmed(0, 5)
-	c.Expect(1, rows, all)
+	c.AwaitRows(1, rows, all)
 	return c, rows
 }
 
@@ -191,7 +191,7 @@ func TestSkippedAmongOtherWrites(t *testing.T) {
 	}
 	two.Stop()
 	one.Must(fmt.Sprintf("SET STATEMENT server_id = %d FOR INSERT INTO test.numbers VALUES (100)", serverID(two.Addr)))
-	c.Expect(1, one.Confirmed(200, 1), all)
+	c.AwaitRows(1, one.Confirmed(200, 1), all)
 	two.Start()
 	awaitFinding(t, two, "mysql-same-server-id")
 }

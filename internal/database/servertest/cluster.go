@@ -443,6 +443,22 @@ func (h *Host) Confirmed(from, count int) (confirmed []string) {
 	return confirmed
 }
 
+// AwaitRows is Expect for a replica, which confirms rows before it applies them.
+func (c *Cluster) AwaitRows(i int, confirmed []string, query string) {
+	c.t.Helper()
+	err := needs.Poll(func() error {
+		got, err := c.Hosts[i].within(time.Minute, query)
+		have := strings.Split(got, ",")
+		if slices.ContainsFunc(confirmed, func(n string) bool { return !slices.Contains(have, n) }) {
+			return errors.Join(fmt.Errorf("host %d has the rows %s, and not all of %v", i, got, confirmed), err)
+		}
+		return nil
+	})
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
 // Expect expects that a host has these rows. The query returns all numbers, separated by commas.
 func (c *Cluster) Expect(i int, confirmed []string, query string) {
 	c.t.Helper()
