@@ -170,12 +170,13 @@ func judgeWithdrawal(w plannedWork, a doctor.Assessment) (all []refusal) {
 	s, _ := a.Service(w.alias)
 	if own, _ := s.Candidate(w.host); own.Form == roster.Single {
 		departures := w.departures(a)
-		handsOver := func(c roster.Candidate) bool { return c.HasDuty() && leaves(departures, c.Address, w.alias) }
-		stays := func(c roster.Candidate) bool {
-			return c.Address != w.host && c.Readiness == roster.Ready && !leaves(departures, c.Address, w.alias)
-		}
+		// During a handover no host has the duty, so a host that leaves counts whatever its role is.
+		isLeaving := func(c roster.Candidate) bool { return leaves(departures, c.Address, w.alias) }
+		canServe := func(c roster.Candidate) bool { return c.HasDuty() || c.Readiness == roster.Ready }
+		stays := func(c roster.Candidate) bool { return c.Address != w.host && canServe(c) && !isLeaving(c) }
 		rivals := s.RivalsOf(w.host).Candidates
-		if own.Readiness == roster.Ready && !own.Follows && slices.ContainsFunc(rivals, handsOver) && !slices.ContainsFunc(rivals, stays) {
+		isLast := slices.ContainsFunc(rivals, isLeaving) && !slices.ContainsFunc(rivals, stays)
+		if canServe(own) && !own.Follows && isLast {
 			return []refusal{{alias: w.alias, text: "another command moves " + w.alias + " to this host, and no other one can take over"}}
 		}
 		return nil

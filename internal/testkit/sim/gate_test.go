@@ -145,6 +145,27 @@ func TestPairAtOnce(t *testing.T) {
 	})
 }
 
+// TestDrainDuringHandover: the only standby is drained at each moment of the drain of the active host. One of them serves.
+func TestDrainDuringHandover(t *testing.T) {
+	for step := range 16 {
+		after := time.Duration(step) * 333 * time.Microsecond // a packet takes less than a millisecond
+		t.Run(after.String(), func(t *testing.T) {
+			oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
+				active, standby := c.Hosts[0], c.Hosts[1]
+				var draining sync.WaitGroup
+				draining.Go(func() { attempt(t, active, drainService) })
+				time.Sleep(after)
+				_, isStandbyDrained := attempt(t, standby, drainService)
+				draining.Wait()
+				if isStandbyDrained {
+					return active
+				}
+				return standby
+			})
+		})
+	}
+}
+
 // TestDrainOfLastStandby: that is allowed. The active host then goes only by force, and as soon as it can.
 func TestDrainOfLastStandby(t *testing.T) {
 	oneActiveOf(t, 2, func(*sim.Cluster) {}, func(t *testing.T, c *sim.Cluster) *sim.Host {
