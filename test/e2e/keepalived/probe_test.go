@@ -22,7 +22,6 @@ var namedDifferences = map[string]string{
 	`^check: path$`:      "links are not resolved",
 	`: survives a stop$`: "keep running when the daemon stops",
 	`^single: runs of a check of two instances$`: "runs once for each instance",
-	`^slow: runs beside itself$`:                 "only when all checks of that have ended",
 	`^exits-at-term: counts as a success$`:       "whatever status follows",
 	`^(master|general-MASTER): leads its group$`: "share a process group",
 }
