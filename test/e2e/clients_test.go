@@ -357,9 +357,16 @@ func (c *clients) golang(t *testing.T) {
 	}
 }
 
+// compileJava writes the classes of a source file into a directory. Debian 13's script ecj names a jar without the compiler.
+func compileJava(t *testing.T, source, dir string) {
+	t.Helper()
+	run(t, "java", "-cp", "/usr/share/java/eclipse-jdt-core-compiler-batch.jar",
+		"org.eclipse.jdt.internal.compiler.batch.Main", "-proc:none", "-11", "-d", dir, source)
+}
+
 func (c *clients) java(t *testing.T) {
 	needs.OnlySoak(t)
-	run(t, "ecj", "-proc:none", "--release", "11", "-d", c.dir, "testdata/clients/Resolve.java")
+	compileJava(t, "testdata/clients/Resolve.java", c.dir)
 	argv := append([]string{"java", "-Xint", "-cp", c.dir, "Resolve", clientsServer,
 		"A:www.corp.example", "AAAA:app.corp.example", "CNAME:www.corp.example", "SRV:_web._tcp.corp.example",
 		"TXT:web.corp.example", "MX:web.corp.example", "SOA:corp.example", "A:many.corp.example", "A:nobody.corp.example",

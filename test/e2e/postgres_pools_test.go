@@ -86,8 +86,7 @@ func TestDatabaseClients(t *testing.T) {
 	psql("libpq", clientSettings(t, "libpq"))
 	d.startPool(t, app, poolSettings(t))
 	psql("PgBouncer", "host=127.0.0.1 port=6432")
-	run(t, "java", "-cp", "/usr/share/java/eclipse-jdt-core-compiler-batch.jar", // Debian 13's script ecj names a jar without the compiler
-		"org.eclipse.jdt.internal.compiler.batch.Main", "-proc:none", "-11", "-d", d.dir, "testdata/clients/Write.java")
+	compileJava(t, "testdata/clients/Write.java", d.dir)
 	start(t, t, "JDBC", filepath.Join(d.dir, "JDBC.log"), in(app, "java", "-XX:TieredStopAtLevel=1", "-cp", d.dir+":/usr/share/java/postgresql.jar", "Write", clientSettings(t, "jdbc"), insert("JDBC")))
 
 	// during returns when all clients write again after a fault, and checks their longest pauses.
