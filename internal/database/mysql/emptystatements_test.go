@@ -35,6 +35,29 @@ func awaitApplied(t *testing.T, primary, replica testServer) {
 	await(t, "the replica has applied "+last, func() bool { return replica.must(t, "SELECT @@gtid_slave_pos") == last })
 }
 
+// TestApplierLogsEmptyStatement: without a temporary table, the log of the replica has such a statement at once.
+func TestApplierLogsEmptyStatement(t *testing.T) {
+	if !isMariaDB(*program) {
+		t.Skip(needs.LeftOut + "with MySQL, what only MariaDB does")
+	}
+	needs.OnlySoak(t)
+	c := newCluster(t, 2, 1)
+	c.Take(0)
+	c.AwaitSettled(0)
+	primary, replica := c.Hosts[0].Server.(testServer), c.Hosts[1].Server.(testServer)
+	c.Hosts[0].Must("CREATE DATABASE test", "CREATE TABLE test.numbers (n int PRIMARY KEY)")
+	c.Hosts[1].Stop()
+	c.Hosts[0].Stop() // its next seal would fill the gap
+	session := primary.client(t, credentials{name: "root"})
+	if err := session("SET SESSION binlog_format = STATEMENT", "DELETE FROM test.numbers WHERE n = 7"); err != nil {
+		t.Fatal(err)
+	}
+	awaitApplied(t, primary, replica)
+	if got, want := replica.must(t, "SELECT @@gtid_binlog_pos"), primary.must(t, "SELECT @@gtid_binlog_pos"); got != want {
+		t.Errorf("the log of the replica ends at %s, want %s", got, want)
+	}
+}
+
 // TestLastStatementChangesNoRow: the primary dies before its next seal. One replica has two such statements, and the other has one.
 // That one takes over, and the other follows without a copy.
 func TestLastStatementChangesNoRow(t *testing.T) {

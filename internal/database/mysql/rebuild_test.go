@@ -36,6 +36,7 @@ func TestRebuildRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	from.IsRebuild, from.Discards = true, true // otherwise the copy is made beside the data
 	if _, err := s.Copy(t.Context(), from); err == nil {
 		t.Error("the copy has succeeded")
 	}

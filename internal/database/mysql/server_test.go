@@ -195,7 +195,8 @@ func (s testServer) begin(t *testing.T) {
 		_, err := s.SQL(t.Context(), "SELECT 1")
 		return err
 	}); err != nil {
-		t.Fatal(err)
+		log, _ := os.ReadFile(filepath.Join(s.dir.Path, "error.log")) // it may not have got so far
+		t.Fatalf("%v\n%s", err, log)
 	}
 }
 

@@ -286,6 +286,9 @@ func TestShortPromotion(t *testing.T) {
 	c.Heal()
 	c.AwaitSettled(0)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
+	if _, err := os.Stat(filepath.Join(server.install.config, "interrupted")); err != nil {
+		t.Errorf("no attempt has written the timeline, which pg_rewind needs before PostgreSQL 16: %v", err)
+	}
 	what := <-c.Discarded
 	if what[:2] != "1 " {
 		t.Errorf("discarded: %s", what)
