@@ -266,7 +266,8 @@ func TestShortPromotion(t *testing.T) {
 		n.Timeline = r.Timeline + 5
 		n.Lineage.Promotions = append(slices.Clip(n.Lineage.Promotions), rules.Promotion{Timeline: n.Timeline, From: r.Position})
 	})
-	if !promotionAwaitsCheckpointer(t, second) {
+	lacksTimeline := !promotionAwaitsCheckpointer(t, second)
+	if lacksTimeline {
 		server.signalAll(t, "checkpointer", syscall.SIGSTOP)
 	}
 	if err := server.Promote(t.Context(), r.Timeline+5, both); err != nil {
@@ -286,7 +287,7 @@ func TestShortPromotion(t *testing.T) {
 	c.Heal()
 	c.AwaitSettled(0)
 	c.Expect(1, rows, "SELECT string_agg(n::text, ',') FROM test.numbers")
-	if _, err := os.Stat(filepath.Join(server.install.config, "interrupted")); err != nil {
+	if _, err := os.Stat(filepath.Join(server.install.config, "interrupted")); lacksTimeline && err != nil {
 		t.Errorf("no attempt has written the timeline, which pg_rewind needs before PostgreSQL 16: %v", err)
 	}
 	what := <-c.Discarded
